@@ -139,12 +139,13 @@ seeds:
 	LEAT_ORACLE_CASES=1000 $(GO) test -vet=off $(FEWER_COLLECTIONS) -count=1 -timeout 60m $(SEEDED_PACKAGES)
 
 # The packages whose goroutines share memory. With the race detector, their short tests have to stay quick and reliable.
-CONCURRENT_PACKAGES = ./cluster ./queries/engine/... ./log/... ./dataflow/... \
+CONCURRENT_PACKAGES = ./cluster ./queries/engine/... ./queries/node/... ./log/... ./dataflow/... \
 	$(addprefix ./api/,gate groups kafka kafka/coordinator) \
 	$(addprefix ./cluster/,batch control disk fsm host members peer raftlog reads repair shards sqltxn state transactions) \
 	$(addprefix ./internal/,arrival headroom iolock links memory readscope) \
 	$(addprefix ./operators/,running windows) \
-	$(addprefix ./queries/,adhoc/tablewrite catalogue results/view runner source workload)
+	$(addprefix ./queries/,adhoc/internal/tablewrite manage/internal/runner results/view source) \
+	$(addprefix ./queries/stored/,catalogue checkpoint decoded)
 
 .PHONY: test-race
 test-race: ## run the short tests of concurrent packages with the race detector (needs a C compiler)

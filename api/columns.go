@@ -9,7 +9,7 @@ import (
 	"leat/api/transport"
 	"leat/codecs/recordfile"
 	"leat/log/bus"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
 )
 
 // declarations finds what CREATE TABLE says about the records of topics.

@@ -16,7 +16,7 @@ import (
 	"leat/codecs/recordfile"
 	"leat/internal/memory"
 	"leat/queries/adhoc/oneshot"
-	"leat/queries/workload"
+	"leat/queries/node/workload"
 )
 
 // Readiness reports whether the node can serve: Ready returns nil, or the reason why it cannot.

@@ -19,7 +19,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 )
 
 const (

@@ -3,7 +3,7 @@ package api
 import (
 	"leat/api/transport"
 	"leat/log/bus"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 )
 
 // The types in this file describe JSON that is not made from them: errors, which package httperror writes, and the

@@ -14,16 +14,16 @@ import (
 	"leat/internal/memory"
 	"leat/log"
 	"leat/queries/adhoc/browse"
-	"leat/queries/authz"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/monitor"
-	"leat/queries/preview"
+	"leat/queries/engine/monitor"
+	"leat/queries/manage/authz"
+	"leat/queries/manage/preview"
+	"leat/queries/manage/status"
+	"leat/queries/output"
 	"leat/queries/results"
-	"leat/queries/results/output"
 	"leat/queries/results/view"
 	"leat/queries/spec"
-	"leat/queries/sql/sqltable"
-	"leat/queries/status"
+	"leat/queries/spec/sqltable"
+	"leat/queries/stored/checkpoint"
 )
 
 // fakeQueries keeps specs and rows in memory.

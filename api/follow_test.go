@@ -12,7 +12,7 @@ import (
 	"leat/api/transport"
 	"leat/internal/fault"
 	"leat/internal/testenv"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 )
 
 const flightsSpec = `{"name":"q","source":{"topic":"flights"}}`

@@ -16,8 +16,8 @@ import (
 	"leat/api/access"
 	"leat/internal/memory"
 	"leat/internal/testenv"
-	"leat/queries/monitor"
-	"leat/queries/status"
+	"leat/queries/engine/monitor"
+	"leat/queries/manage/status"
 )
 
 func (s *testServer) scrape(headers ...string) map[string]*dto.MetricFamily {

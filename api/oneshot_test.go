@@ -9,7 +9,7 @@ import (
 	"leat/api/access"
 	"leat/codecs/inline"
 	"leat/internal/memory"
-	"leat/queries/workload"
+	"leat/queries/node/workload"
 )
 
 func withOrders(t *testing.T, alter func(*Config)) *testServer {

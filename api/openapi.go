@@ -10,11 +10,11 @@ import (
 	"leat/api/schemas"
 	"leat/api/sources"
 	"leat/api/transport"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
+	"leat/queries/manage/status"
 	"leat/queries/sink"
 	"leat/queries/source"
-	"leat/queries/status"
+	"leat/queries/stored/checkpoint"
 )
 
 type schema = jsonschema.Schema

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"leat/queries/monitor"
-	"leat/queries/status"
+	"leat/queries/engine/monitor"
+	"leat/queries/manage/status"
 )
 
 const queryRows = "leat_query_rows_total"

@@ -22,7 +22,7 @@ import (
 	"leat/cluster/kv"
 	"leat/codecs/formats"
 	"leat/internal/fault"
-	"leat/queries/workload"
+	"leat/queries/node/workload"
 )
 
 // New returns the server of the API. It does not listen yet.

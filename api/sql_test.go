@@ -15,8 +15,8 @@ import (
 	"leat/codecs"
 	"leat/connectors"
 	"leat/internal/testenv"
-	running "leat/queries"
 	"leat/queries/adhoc/statements"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/sql/sqlstate"
@@ -26,7 +26,7 @@ import (
 // newExecutor returns an executor with topics of its own, whose continuous queries do not run.
 func newExecutor(t testing.TB) *statements.Executor {
 	b := querytest.Bus(t, nil)
-	m := running.NewManager(running.ManagerConfig{
+	m := manage.NewManager(manage.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: querytest.Clock{},
 		SinkKinds: connectors.SinkKinds(), Moments: b,
 	})

@@ -16,7 +16,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 )
 
 // A followed partition as NDJSON, one JSON value a line:

@@ -8,7 +8,7 @@ import (
 
 	"leat/api/httperror"
 	"leat/cluster/kv"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 )
 
 func TestView(t *testing.T) {

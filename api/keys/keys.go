@@ -13,7 +13,7 @@ import (
 	"leat/cluster/kv"
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 )
 
 const maxTTLMs = 100 * 366 * 24 * 3600 * 1000 // a hundred years

@@ -10,7 +10,7 @@ import (
 	"leat/cluster/kv"
 	"leat/internal/readscope"
 	"leat/log/bus"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 )
 
 // Page is a part of the keys of a namespace.

@@ -12,7 +12,7 @@ import (
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/log/bus"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 )
 
 // A watched namespace as NDJSON, one JSON value a line:

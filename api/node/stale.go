@@ -7,7 +7,7 @@ import (
 
 	"leat/api/transport"
 	"leat/codecs"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 )
 
 // StaleHeader has a monitor.Stale as JSON.

@@ -17,11 +17,11 @@ import (
 	"leat/connectors"
 	"leat/internal/memory"
 	"leat/internal/testenv"
-	"leat/queries"
 	"leat/queries/adhoc/statements"
+	"leat/queries/manage"
+	"leat/queries/node/workload"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/workload"
 )
 
 // node is a server over a log in memory.
@@ -54,7 +54,7 @@ func start(t testing.TB, tokens string, prepare ...func(*Server)) *node {
 	b, listener := querytest.Bus(t, nil), must(net.Listen("tcp", "127.0.0.1:0"))
 	n := &node{bus: b, address: listener.Addr().String(), log: &testenv.Tail{}, budget: memory.NewBudget(256 << 20)}
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
-	m := queries.NewManager(queries.ManagerConfig{
+	m := manage.NewManager(manage.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: querytest.BubbleClock{},
 		Owner: "test", StateBytes: 64 << 20,
 		SinkKinds: connectors.SinkKinds(), Moments: b,

@@ -12,7 +12,7 @@ import (
 	"leat/api/transport"
 	"leat/codecs/registry"
 	"leat/internal/fault"
-	"leat/queries/authz"
+	"leat/queries/manage/authz"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

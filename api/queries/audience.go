@@ -2,8 +2,8 @@ package queries
 
 import (
 	"leat/api/access"
-	"leat/queries/authz"
-	"leat/queries/status"
+	"leat/queries/manage/authz"
+	"leat/queries/manage/status"
 )
 
 // AudienceOf returns the audience for the grants of a token, or nil if they cover all queries.

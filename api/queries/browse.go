@@ -11,7 +11,7 @@ import (
 	"leat/api/transport"
 	"leat/log"
 	"leat/queries/adhoc/browse"
-	"leat/queries/workload"
+	"leat/queries/node/workload"
 )
 
 // Browse answers the requests for decoded records.

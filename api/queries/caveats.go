@@ -4,7 +4,7 @@ import (
 	"leat/api/access"
 	"leat/api/transport"
 	"leat/codecs"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 )
 
 // caveats returns the caveats about the rows of a query. They name another query only if grants cover that. It has to

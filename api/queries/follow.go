@@ -16,10 +16,10 @@ import (
 	"leat/internal/fault"
 	"leat/internal/memory"
 	"leat/log"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
+	"leat/queries/manage/status"
+	"leat/queries/output"
 	"leat/queries/results"
-	"leat/queries/results/output"
-	"leat/queries/status"
 )
 
 // A followed result as NDJSON, one JSON value a line:

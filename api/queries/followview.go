@@ -11,7 +11,7 @@ import (
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 	"leat/queries/results/view"
 )
 

@@ -16,13 +16,13 @@ import (
 	"leat/api/transport"
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/change"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage/change"
+	"leat/queries/manage/preview"
+	"leat/queries/manage/status"
+	"leat/queries/node/workload"
 	"leat/queries/plan/sample"
-	"leat/queries/preview"
 	"leat/queries/spec"
-	"leat/queries/status"
-	"leat/queries/workload"
+	"leat/queries/stored/checkpoint"
 )
 
 // Handler answers the requests for continuous queries.

@@ -11,7 +11,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/adhoc/oneshot"
-	"leat/queries/workload"
+	"leat/queries/node/workload"
 )
 
 // oneshotBytes is the approximate amount of memory that one source of a one-shot query may use. Reading the source

@@ -6,7 +6,7 @@ import (
 
 	"leat/api/node"
 	"leat/api/transport"
-	"leat/queries/preview"
+	"leat/queries/manage/preview"
 )
 
 // OpenRows has the rows of open windows.

@@ -9,9 +9,9 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/log"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
+	"leat/queries/output"
 	"leat/queries/results"
-	"leat/queries/results/output"
 )
 
 // page has the parameters of a request for rows.

@@ -11,7 +11,7 @@ import (
 	"leat/api/schemas"
 	"leat/api/transport"
 	"leat/queries/adhoc/statements"
-	"leat/queries/authz"
+	"leat/queries/manage/authz"
 	"leat/queries/sink"
 )
 

@@ -3,7 +3,7 @@ package queries
 import (
 	"leat/api/access"
 	"leat/api/transport"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 )
 
 // mayExplain reports whether a token may read the status of a query, whose messages may quote records.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"leat/api/transport"
+	"leat/queries/node/workload"
 	"leat/queries/plan/sample"
-	"leat/queries/workload"
 )
 
 // runTask runs the work of a request under the scheduler, which may call it more than once. Its context ends at the

@@ -18,8 +18,8 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/memory"
-	"leat/queries/monitor"
-	"leat/queries/results/output"
+	"leat/queries/engine/monitor"
+	"leat/queries/output"
 	"leat/queries/results/view"
 )
 

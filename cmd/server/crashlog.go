@@ -16,7 +16,7 @@ import (
 	"leat/internal/headroom"
 	"leat/internal/tick"
 	"leat/log/streamfs"
-	"leat/queries/engine/localstore"
+	"leat/queries/node/localstore"
 )
 
 // The files of a crashLog in the data directory. They only have to outlast the process, not the machine, so they are

@@ -6,9 +6,9 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/memory"
-	"leat/queries/engine/localstore"
 	"leat/queries/engine/statecopy"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/localstore"
+	"leat/queries/node/supervisor"
 )
 
 // localDir is the folder of the local stores in the data directory.

@@ -21,10 +21,10 @@ import (
 	"leat/codecs/recordbatch"
 	"leat/internal/memory"
 	"leat/log"
-	"leat/queries"
 	"leat/queries/engine"
-	"leat/queries/engine/localstore"
 	"leat/queries/engine/statecopy"
+	"leat/queries/manage"
+	"leat/queries/node/localstore"
 	"leat/queries/source"
 )
 
@@ -46,7 +46,7 @@ type runningNode struct {
 	clock    engine.Clock // the node's time
 	unpacker *log.Unpacker
 	schemas  *formats.Cache
-	manager  *queries.Manager
+	manager  *manage.Manager
 	sources  *source.Manager
 	crashes  *crashLog
 	server   *transport.Server

@@ -6,7 +6,7 @@ import (
 	"leat/codecs/registry"
 	"leat/connectors/sources/kafka"
 	"leat/internal/memory"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/supervisor"
 	"leat/queries/source"
 )
 

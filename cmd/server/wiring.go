@@ -21,20 +21,20 @@ import (
 	"leat/codecs/registry"
 	"leat/internal/memory"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/adhoc/browse"
 	"leat/queries/adhoc/oneshot"
 	"leat/queries/adhoc/statements"
 	"leat/queries/definitions"
 	"leat/queries/engine"
-	"leat/queries/engine/supervisor"
+	"leat/queries/manage"
+	"leat/queries/manage/status"
+	"leat/queries/node/supervisor"
+	"leat/queries/node/workload"
 	"leat/queries/plan"
 	"leat/queries/results/retention"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 	"leat/queries/source"
-	"leat/queries/status"
-	"leat/queries/workload"
 )
 
 // Checks that the types implement the interfaces, which are declared by the packages that use them.
@@ -45,14 +45,14 @@ var (
 	_ node.Trimming      = (*topicretention.Storage)(nil)
 	_ node.Cluster       = (*cluster.Admin)(nil)
 	_ api.Readiness      = (*cluster.Node)(nil)
-	_ apiqueries.Service = (*queries.Manager)(nil)
+	_ apiqueries.Service = (*manage.Manager)(nil)
 	_ schemas.Registry   = (*registry.Registry)(nil)
 	_ registry.Documents = (*cluster.Documents)(nil)
-	_ queries.Topics     = (*cluster.Topics)(nil)
-	_ queries.Documents  = (*cluster.Documents)(nil)
+	_ manage.Topics      = (*cluster.Topics)(nil)
+	_ manage.Documents   = (*cluster.Documents)(nil)
 	_ topic.Topics       = (*cluster.Topics)(nil)
 	_ sink.Namespaces    = (*kv.Namespaces)(nil)
-	_ queries.Values     = (*kv.Namespaces)(nil)
+	_ manage.Values      = (*kv.Namespaces)(nil)
 	_ plan.Formats       = (*schemaFormats)(nil)
 	_ supervisor.Leaders = (*cluster.Leaders)(nil)
 	_ retention.Storage  = (*topicretention.Storage)(nil)
@@ -74,7 +74,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	spaces := kv.New(e.node.Documents, e.node.Admin, c.Limits.WithDefaults().KV())
 	e.crashes = openCrashLog(c.DataDir, c.Machine, logger)
 	e.wireLocalStores(c, logger.With("component", "queries"))
-	e.manager = queries.NewManager(queries.ManagerConfig{
+	e.manager = manage.NewManager(manage.ManagerConfig{
 		Topics: own.Topics, Docs: own.Documents, Sinks: own.Topics, Spaces: spaces, Values: spaces,
 		Formats: e.newSchemaFormats(subjects), Clock: e.clock, Leaders: e.node.Leaders, Owner: rand.Text(),
 		NodeName: name, Nodes: e.node.Leaders, CommitRate: c.CommitRate, Logger: logger.With("component", "queries"),
@@ -131,7 +131,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	return nil
 }
 
-// mirrorSources implements queries.MirrorSources.
+// mirrorSources implements manage.MirrorSources.
 type mirrorSources struct {
 	*cluster.Topics
 	node *runningNode // its manager of sources is created after that of queries

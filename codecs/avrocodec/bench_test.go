@@ -204,7 +204,7 @@ func benchmarkHamba(b *testing.B, records [][]byte) {
 }
 
 // BenchmarkFormats is a loop around what hamba/avro decodes, for the table of
-// BenchmarkFormats of package queries.
+// BenchmarkFormats of package engine.
 func BenchmarkFormats(b *testing.B) {
 	e := NewEncoder(parse(b, codecstest.ShopAvro))
 	records, err := codecstest.ShopRecords(codecstest.ShopEvents, func(row []byte) ([]byte, error) { return e.AppendJSON(nil, row) })

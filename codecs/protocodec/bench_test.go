@@ -153,7 +153,7 @@ func BenchmarkEncode(b *testing.B) {
 }
 
 // BenchmarkFormats is a loop around what dynamicpb decodes, for the table of
-// BenchmarkFormats of package queries.
+// BenchmarkFormats of package engine.
 func BenchmarkFormats(b *testing.B) {
 	m := parse(b, codecstest.ShopProto)
 	e := NewEncoder(m)

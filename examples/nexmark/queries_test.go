@@ -12,11 +12,11 @@ import (
 
 	"leat/internal/testenv"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
+	"leat/queries/stored/checkpoint"
 )
 
 // stream is events over several partitions, around a midnight and out of order by up to

@@ -17,19 +17,19 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/log"
-	"leat/queries"
+	"leat/queries/manage"
+	"leat/queries/manage/status"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 	"leat/queries/results/view"
-	"leat/queries/status"
 )
 
 const partitions = 3
 
 // node runs live queries over topics in memory. It has to be used inside of synctest.Test.
 type node struct {
-	*queries.Manager
+	*manage.Manager
 	t        *testing.T
 	bus      *fakebus.Bus
 	registry *formatstest.Registry
@@ -60,7 +60,7 @@ func (n *node) check(err error) {
 // start runs the queries from their checkpoints.
 func (n *node) start() {
 	n.starts++
-	m := queries.NewManager(queries.ManagerConfig{
+	m := manage.NewManager(manage.ManagerConfig{
 		Topics: n.bus, Docs: n.bus, Formats: formats.New(n.registry), Clock: querytest.BubbleClock{},
 		Owner: fmt.Sprint("run ", n.starts),
 	})

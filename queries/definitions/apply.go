@@ -11,8 +11,8 @@ import (
 
 	"leat/codecs/registry"
 	"leat/internal/fault"
-	"leat/queries/authz"
-	"leat/queries/sql/sqltable"
+	"leat/queries/manage/authz"
+	"leat/queries/spec/sqltable"
 )
 
 // Request asks that a cluster match some files.

@@ -13,11 +13,11 @@ import (
 
 	"leat/codecs/registry"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/adhoc/statements"
-	"leat/queries/catalogue/overlay"
+	"leat/queries/manage"
 	"leat/queries/plan"
 	"leat/queries/source"
+	"leat/queries/stored/overlay"
 )
 
 // File is a file of definitions.
@@ -82,7 +82,7 @@ type Sources interface {
 
 // Config has the parts of a node that a Service uses. All are required.
 type Config struct {
-	Queries    *queries.Manager
+	Queries    *manage.Manager
 	Statements *statements.Executor
 	Topics     interface {
 		Topics
@@ -130,12 +130,12 @@ func (s Scope) has(kind Kind, name string) bool {
 // site is where steps read and change definitions: the cluster, or a trial.
 type site struct {
 	Scope
-	queries    *queries.Manager
+	queries    *manage.Manager
 	statements *statements.Executor
 	topics     Topics
 	subjects   *registry.Registry
 	sources    Sources
-	trial      *queries.Trial    // nil for the cluster
+	trial      *manage.Trial     // nil for the cluster
 	madeTopics map[string]uint64 // the IDs of the topics that steps have created
 	// awaitedSources lets the trials of one request share their brief wait. It is nil before that.
 	awaitedSources []*usedSource

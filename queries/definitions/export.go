@@ -15,10 +15,10 @@ import (
 	"leat/codecs/registry"
 	"leat/internal/fault"
 	"leat/queries/adhoc/statements"
-	"leat/queries/catalogue"
 	"leat/queries/sink"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql/scalar"
-	"leat/queries/sql/sqltable"
+	"leat/queries/stored/catalogue"
 )
 
 // Exported has the files of an export, sorted by path. Equal definitions give equal files.

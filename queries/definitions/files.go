@@ -14,7 +14,7 @@ import (
 	"leat/codecs/jsoncodec"
 	"leat/internal/fault"
 	"leat/internal/usertext"
-	"leat/queries/change"
+	"leat/queries/manage/change"
 	"leat/queries/sql/sqltext"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"leat/queries/adhoc/statements"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
 	"leat/queries/source/store"
 )
 

@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"leat/internal/fault"
-	"leat/queries/catalogue"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltext"
+	"leat/queries/stored/catalogue"
 )
 
 // A view may read a topic of JSON whose columns are inferred from its records. An empty cluster could not create that

@@ -9,7 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/usertext"
 	"leat/queries/adhoc/statements"
-	"leat/queries/change"
+	"leat/queries/manage/change"
 	"leat/queries/spec"
 )
 

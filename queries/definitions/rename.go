@@ -8,7 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
-	"leat/queries/change"
+	"leat/queries/manage/change"
 	"leat/queries/sql/sqlstate"
 )
 

@@ -8,7 +8,7 @@ import (
 	"leat/codecs/registry"
 	"leat/codecs/schemafile"
 	"leat/internal/fault"
-	"leat/queries/change"
+	"leat/queries/manage/change"
 )
 
 // schemaSpec is the object of a file *.avsc or *.proto, which has the newest version of a subject. The subject keeps

@@ -9,7 +9,7 @@ import (
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/adhoc/statements"
-	"leat/queries/change"
+	"leat/queries/manage/change"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )

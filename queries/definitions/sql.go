@@ -10,10 +10,10 @@ import (
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/queries/adhoc/statements"
-	"leat/queries/change"
+	"leat/queries/manage/change"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // statement is the object of a CREATE or a DROP.

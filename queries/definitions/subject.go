@@ -11,7 +11,7 @@ import (
 	"leat/codecs/registry"
 	"leat/internal/fault"
 	"leat/queries/adhoc/statements"
-	"leat/queries/change"
+	"leat/queries/manage/change"
 	"leat/queries/source"
 )
 

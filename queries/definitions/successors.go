@@ -6,9 +6,9 @@ import (
 	"context"
 	"slices"
 
-	"leat/queries/catalogue"
 	"leat/queries/sink"
 	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
 )
 
 // Files do not say that a query has been renamed. This file infers it by comparing the queries that have no file with

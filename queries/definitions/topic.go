@@ -10,9 +10,9 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/change"
+	"leat/queries/manage/change"
 	"leat/queries/sql"
-	"leat/queries/sql/sqlcatalog"
+	"leat/queries/stored/sqlcatalog"
 )
 
 // topicFile is the file of a topic. Its limits have the meanings of POST /broker/retention: 0 keeps records for ever,

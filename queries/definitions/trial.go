@@ -8,8 +8,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/diff"
 
-	"leat/queries/change"
-	"leat/queries/sql/sqltable"
+	"leat/queries/manage/change"
+	"leat/queries/spec/sqltable"
 )
 
 // Action is what happens to an object.
@@ -42,7 +42,7 @@ type trial struct {
 	site    *site
 	needed  []*step
 	awaited []string
-	// unsettled is queries.Manager.Unsettled of the cluster.
+	// unsettled is manage.Manager.Unsettled of the cluster.
 	unsettled map[string]bool
 }
 

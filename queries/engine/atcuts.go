@@ -3,7 +3,7 @@ package engine
 import (
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/cuts"
+	"leat/queries/engine/internal/cuts"
 	"leat/queries/plan"
 )
 

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
 )
 
 // TestWarnsBeforeStateIsFull: the checkpoints have a warning while more than 80 % of the limit are in use.

@@ -6,13 +6,13 @@ import (
 
 	"leat/log"
 	"leat/operators"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/cuts"
-	"leat/queries/engine/input"
-	"leat/queries/moments"
+	"leat/queries/engine/internal/cuts"
+	"leat/queries/engine/internal/input"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/moments"
 )
 
 // startSources returns the first checkpoint of a plan, and its readers without any operators.

@@ -11,13 +11,13 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/cuts"
-	"leat/queries/engine/epochstore"
 	"leat/queries/engine/eventtime"
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/cuts"
+	"leat/queries/engine/internal/epochstore"
+	"leat/queries/engine/internal/input"
+	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
 )
 
 // A job begins by claiming its query: it rewrites the checkpoint with itself as the owner and with the next generation.

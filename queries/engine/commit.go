@@ -6,10 +6,10 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epochoutput"
-	"leat/queries/engine/epochstore"
-	"leat/queries/results/output"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/epochstore"
+	"leat/queries/output"
+	"leat/queries/stored/checkpoint"
 )
 
 // An epoch commit makes an epoch durable. The job continues with the next epochs while package epochstore writes it.

@@ -13,12 +13,12 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epochoutput"
-	"leat/queries/engine/epochstore"
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/epochstore"
+	"leat/queries/engine/internal/input"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
 )
 
 // slowCommits is a bus on which the first epoch with results is not durable before records behind it have

@@ -14,7 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/feeds"
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/input"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	tablestore "leat/queries/source/store"

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries/moments"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/stored/moments"
 )
 
 // wantNoMoment checks that a reader would not take the results of a query for those of a moment.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries/moments"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	tablestore "leat/queries/source/store"
+	"leat/queries/stored/moments"
 )
 
 // sumsOfViews joins the queries "left" and "right".

@@ -18,15 +18,15 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
-	"leat/queries/moments"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 	tablestore "leat/queries/source/store"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/moments"
 )
 
 // bankShard has the topics of the sources in these tests. The queries are in another shard.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"leat/log"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epochoutput"
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/input"
+	"leat/queries/stored/checkpoint"
 )
 
 // During a backlog, most of the state that an epoch would write is deleted or replaced a few seconds later. A job with

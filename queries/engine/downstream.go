@@ -2,7 +2,7 @@ package engine
 
 import (
 	"leat/dataflow"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/stored/checkpoint"
 )
 
 // A downstream query may read the results of this one. It gets event times and watermarks from a stamp on each row, see

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"leat/dataflow"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/stored/checkpoint"
 )
 
 func TestFirstReaderIsNoticedOnce(t *testing.T) {

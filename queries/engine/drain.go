@@ -5,8 +5,8 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/queries/engine/epochoutput"
-	"leat/queries/engine/state"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/state"
 )
 
 // A watermark, or a request for changes, may release more rows than an epoch has room for. The operators then return

@@ -11,14 +11,14 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/operators/aggregates"
-	"leat/queries/engine/admission"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/feeds"
-	"leat/queries/engine/input"
-	"leat/queries/engine/statebudget"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/input"
+	"leat/queries/node/admission"
+	"leat/queries/node/statebudget"
 	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
 )
 
 // flow is the graph of a job's operators, together with the readers that feed it and the worker pool (crew) that runs

@@ -7,8 +7,8 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/operators"
-	"leat/queries/engine/epochoutput"
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/input"
 )
 
 // front is a batch that has been read ahead. A worker prepares it in a private copy of the graph, see dataflow.Front.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"leat/internal/testenv"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
 )
 
 // TestPartitionsAreAdded: while a query runs, and while it does not, its topics get partitions. State that was saved

@@ -6,9 +6,9 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/input"
+	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/results/output"
 )
 
 // maxProbes limits the number of event times that HighestBefore samples.

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"leat/codecs/codecstest"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 )
 
 // benchBus makes a topic with n events of 192 bytes in each partition, 1000 keys and

@@ -17,12 +17,12 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/input"
-	"leat/queries/engine/statebudget"
+	"leat/queries/engine/internal/input"
+	"leat/queries/node/statebudget"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
 )
 
 // maxTxnBytes is what a transaction has to stay below.

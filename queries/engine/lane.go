@@ -6,8 +6,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/engine/input"
-	"leat/queries/engine/statebudget"
+	"leat/queries/engine/internal/input"
+	"leat/queries/node/statebudget"
 )
 
 // lane is a source partition as the workers see it. Its records come from the read-ahead queue while it has one, and

@@ -5,10 +5,10 @@ import (
 
 	"leat/dataflow"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/admission"
-	"leat/queries/engine/epochoutput"
-	"leat/queries/engine/input"
-	"leat/queries/engine/state"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/input"
+	"leat/queries/engine/internal/state"
+	"leat/queries/node/admission"
 )
 
 // A job needs a memory lease (see package admission) to read a backlog, to emit much output, to spill, and to restore a

@@ -10,8 +10,8 @@ import (
 	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/admission"
-	"leat/queries/engine/statebudget"
+	"leat/queries/node/admission"
+	"leat/queries/node/statebudget"
 	"leat/queries/querytest"
 )
 

@@ -8,10 +8,10 @@ import (
 	"sync"
 
 	"leat/log"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
 )
 
 // LocalConfig configures RunLocal.

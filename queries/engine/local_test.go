@@ -10,9 +10,9 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
 )
 
 // sealedBus is a bus that nothing is appended to any more.

@@ -7,10 +7,10 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/testenv"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/statebudget"
+	"leat/queries/node/statebudget"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
 )
 
 // numbered returns n records. # in the pattern stands for the number of the record.

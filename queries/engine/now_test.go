@@ -12,11 +12,11 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/eventtime"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
 )
 
 // timedRig runs a query over the topics "orders" and "payments". Log time is in minutes since 1970.

@@ -7,10 +7,10 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/cuts"
-	"leat/queries/engine/epochoutput"
-	"leat/queries/engine/input"
-	"leat/queries/results/output"
+	"leat/queries/engine/internal/cuts"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/input"
+	"leat/queries/output"
 )
 
 // open claims the query, and restores the operators and the readers from its checkpoint.

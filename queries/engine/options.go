@@ -6,8 +6,8 @@ import (
 	"runtime"
 	"time"
 
-	"leat/queries/engine/state"
-	"leat/queries/engine/statebudget"
+	"leat/queries/engine/internal/state"
+	"leat/queries/node/statebudget"
 	"leat/queries/plan"
 )
 

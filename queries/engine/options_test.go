@@ -3,7 +3,7 @@ package engine
 import (
 	"testing"
 
-	"leat/queries/engine/statebudget"
+	"leat/queries/node/statebudget"
 	"leat/queries/plan"
 )
 

@@ -3,8 +3,8 @@ package engine
 import (
 	"time"
 
-	"leat/queries/engine/epochoutput"
-	"leat/queries/engine/state"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/state"
 )
 
 const (

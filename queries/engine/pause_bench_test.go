@@ -7,9 +7,9 @@ import (
 
 	"leat/codecs/codecstest"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/output"
 	"leat/queries/querytest"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
 )
 
 // BenchmarkPause reports the most processor time and the most bytes of the state log between two checkpoints, for two

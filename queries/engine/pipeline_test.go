@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 
 	"leat/log/bus"
-	"leat/queries/engine/epochstore"
+	"leat/queries/engine/internal/epochstore"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 )
 
 // heldCommits is a bus on which each transaction with records waits until the test lets it pass.

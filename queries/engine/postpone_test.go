@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"leat/log"
+	"leat/queries/output"
 	"leat/queries/querytest"
-	"leat/queries/results/output"
 )
 
 // TestPostponedResults: during a backlog, the results of groups after a join do not make the job write every row that

@@ -8,8 +8,8 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/queries/engine/admission"
-	"leat/queries/engine/epochoutput"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/node/admission"
 )
 
 // pick chooses the partitions to read in the job's next step. While the state that waits for the watermark exceeds its

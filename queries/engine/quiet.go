@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epochoutput"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/stored/checkpoint"
 )
 
 // The only benefit of committing an epoch without output is that its records are not read again after a crash. A job

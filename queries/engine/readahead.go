@@ -8,7 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/operators"
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/input"
 	"leat/queries/plan"
 )
 

@@ -9,8 +9,8 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/engine/feeds"
-	"leat/queries/engine/input"
-	"leat/queries/engine/statebudget"
+	"leat/queries/engine/internal/input"
+	"leat/queries/node/statebudget"
 	"leat/queries/querytest"
 )
 

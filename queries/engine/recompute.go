@@ -8,9 +8,9 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epochoutput"
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/input"
+	"leat/queries/stored/checkpoint"
 )
 
 // A job whose checkpoint is ahead of the saved state brings the operators up to that checkpoint before it commits

@@ -9,9 +9,9 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 )
 
 // recordedRun is a run of a query over two partitions, by a job that kept all state in the format of release 0.3.

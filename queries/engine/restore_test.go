@@ -8,9 +8,9 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 )
 
 // TestRestoreIgnoresUncommittedTail: a query goes on after epochs that were cut off, in which

@@ -7,8 +7,8 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/stored/checkpoint"
 )
 
 // Retire permanently ends the run of a query: afterwards no job can claim the query or append to its logs. The end

@@ -10,9 +10,9 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
 )
 
 // Output receives the rows of a run that stores nothing, in the order in which a stored query would write them. A row

@@ -7,7 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/stored/checkpoint"
 )
 
 // prepareCommit is the first phase of an epoch commit. It returns the idle markers to commit with the epoch.

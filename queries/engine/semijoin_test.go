@@ -8,10 +8,10 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log/bus"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 )
 
 // ordersAndPayments returns a bus with orders in the topic "in", and their payments in "paid".

@@ -8,9 +8,9 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
 )
 
 // watchedCopy calls a function before each eviction.

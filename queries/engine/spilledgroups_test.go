@@ -8,7 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/testenv"
-	"leat/queries/engine/statebudget"
+	"leat/queries/node/statebudget"
 	"leat/queries/querytest"
 )
 

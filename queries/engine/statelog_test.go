@@ -8,10 +8,10 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
 )
 
 // residentSpec returns a bounded query over the topic "in".

@@ -6,10 +6,10 @@ import (
 
 	"leat/dataflow"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/eventtime"
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/input"
 	"leat/queries/plan"
+	"leat/queries/stored/checkpoint"
 )
 
 // The status tells a job's supervisor what the job is doing, and what it waits for.

@@ -5,9 +5,9 @@ import (
 
 	"leat/dataflow"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/eventtime"
 	"leat/queries/querytest"
+	"leat/queries/stored/checkpoint"
 )
 
 // TestWhatTheStatusWaitsFor: partition 0 has reached the event time of one hour, and rows wait for the watermark.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
+	"leat/queries/stored/checkpoint"
 )
 
 // stepsOf lists what does not depend on how a job was run: the rows and the watermark of each step.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries/engine/cuts"
+	"leat/queries/engine/internal/cuts"
 	tablestore "leat/queries/source/store"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
+	"leat/queries/stored/checkpoint"
 )
 
 // Trial is the result of RunTrial.

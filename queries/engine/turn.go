@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/input"
 )
 
 // Turns limits the rate of epochs: it says when a job that has caught up may read again. See package turns.

@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/output"
 	"leat/queries/plan/sample"
-	"leat/queries/results/output"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
 )
 
 // Limits of the warnings in a checkpoint.

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"leat/dataflow"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epochoutput"
-	"leat/queries/engine/state"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/state"
+	"leat/queries/stored/checkpoint"
 )
 
 // The operators get the watermark of the sources after each step. During a backlog they may get it later, see

@@ -5,14 +5,14 @@ import (
 	"math/rand/v2"
 
 	"leat/queries/engine/activity"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epochstore"
 	"leat/queries/engine/eventtime"
-	"leat/queries/engine/input"
-	"leat/queries/engine/state"
-	"leat/queries/engine/statebudget"
-	"leat/queries/moments"
+	"leat/queries/engine/internal/epochstore"
+	"leat/queries/engine/internal/input"
+	"leat/queries/engine/internal/state"
+	"leat/queries/node/statebudget"
 	"leat/queries/plan"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/moments"
 )
 
 // The components of a job are fields of Job, so pointers to them stay valid when Job.build reinitializes them. Objects

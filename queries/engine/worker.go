@@ -12,8 +12,8 @@ import (
 	"leat/internal/headroom"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/engine/epochoutput"
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/input"
 )
 
 // worker processes one source partition during a step of the job: it reads, decodes and processes a few batches, and

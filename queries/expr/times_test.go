@@ -7,7 +7,7 @@ import (
 	"leat/operators/aggregates"
 )
 
-// The tests of package queries have the operations on the times of sources.
+// The tests in tests/queries have the operations on the times of sources.
 
 // TestIntervalsOfFiles: a column that is declared as an interval is one without a source too.
 func TestIntervalsOfFiles(t *testing.T) {

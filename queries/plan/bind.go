@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"leat/codecs"
+	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/plan/sinkbind"
-	"leat/queries/plan/sourcebind"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

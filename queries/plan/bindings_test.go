@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
 )
 

@@ -10,8 +10,8 @@ import (
 	"leat/operators/aggregates"
 	"leat/operators/joins"
 	"leat/operators/tables"
-	"leat/queries/plan/relation"
 	"leat/queries/plan/statecompat"
+	"leat/queries/relation"
 )
 
 // builder holds a graph while the steps add their operators to it.

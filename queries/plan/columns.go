@@ -3,7 +3,7 @@ package plan
 import (
 	"leat/codecs"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // columns assigns numbers to the columns of a source, of joined rows or of grouped rows. A column gets its number when

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // timeOrigin describes how the event time of a source is computed from the fields of a row. That row may belong to an

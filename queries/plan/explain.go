@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/queries/output"
 	"leat/queries/plan/explain"
-	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 

@@ -3,7 +3,7 @@ package plan
 import (
 	"testing"
 
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // TestFacts: the last stage has the facts of all of its nodes, also of those on the right side of a join. It does not

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"leat/operators/aggregates"
-	"leat/queries/plan/advice"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
+	"leat/queries/spec/advice"
 )
 
 // A join marked relation.Join.Early emits pairs on arrival only if every later step processes them at once and in any

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sink"
 )
 

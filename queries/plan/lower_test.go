@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

@@ -59,7 +59,7 @@ func TestAdviceCompiles(t *testing.T) {
 }
 
 var (
-	notAboutSpecs = regexp.MustCompile(`test\.go$|test/|queries/(sql|adhoc/statements)/|sinks/postgres/`)
+	notAboutSpecs = regexp.MustCompile(`test\.go$|test/|queries/(sql|spec/sqltable|stored/sqlcatalog|adhoc/statements)/|sinks/postgres/`)
 	callStart     = regexp.MustCompile(`(?:^|[ "(\x60])([a-z][a-zA-Z0-9_]+)\(`)
 	memberStart   = regexp.MustCompile(`"([a-z_]+)": `)
 	placeholder   = regexp.MustCompile(`%(\[\d\])?[a-z]|…|\$\{|NAME`)

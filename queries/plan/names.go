@@ -4,15 +4,15 @@ import (
 	"context"
 
 	"leat/codecs"
-	"leat/queries/plan/rowformat"
+	"leat/queries/output"
+	"leat/queries/plan/internal/rowformat"
+	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/plan/sample"
 	"leat/queries/plan/sinkbind"
-	"leat/queries/plan/sourcebind"
 	"leat/queries/plan/statecompat"
-	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
 )
 
 // Topics looks up the topics that a spec names.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"leat/connectors"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // TestInvalidUsesOfNow: each misuse of now() gives exactly one problem, which suggests a valid alternative.

@@ -6,7 +6,7 @@ import (
 	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/consolidation"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

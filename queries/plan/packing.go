@@ -6,7 +6,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/dataflow"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // An array needs no JSON text if a stage only unnests it or takes its length. The decoder then packs the fields of the

@@ -15,8 +15,8 @@ import (
 
 	"leat/codecs"
 	"leat/internal/testenv"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
-	"leat/queries/sql/sqltable"
 )
 
 // TestPinnedStatements fails if a version of the planner gives a statement another plan than it once did. The state of

@@ -12,13 +12,13 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/queries/plan/advice"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
-	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/plan/statecompat"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
+	"leat/queries/spec/advice"
 	"leat/queries/spec/lower"
 )
 

@@ -8,7 +8,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/spec"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
 )
 
 // Extensions and the contents of an Any add fields to Protobuf messages. This file decides which of them a query sees.

@@ -12,7 +12,7 @@ import (
 	"leat/operators"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/spec"
 )
 

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 
-	"leat/queries/plan/relation"
+	"leat/queries/output"
 	"leat/queries/plan/sample"
-	"leat/queries/results/output"
+	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/rules"
-	"leat/queries/sql/sqltable"
 )
 
 // CompileSQL returns the plan of a statement that has been bound to the tables of a catalog. Errors are faults, or have

@@ -11,8 +11,8 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // The columns of a topic or a stage are found by compiling a query that only reads it. So formats, schemas and

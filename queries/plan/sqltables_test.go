@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
 )
 
 // TestProblemsOfTables: the sources of a statement are not in the text of its spec, so their problems are reported at

@@ -5,7 +5,7 @@ import (
 
 	"leat/operators"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // stage is a chain of steps that begins with one source, or with the sources of its joins. The last stage of a plan is

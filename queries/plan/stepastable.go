@@ -6,7 +6,7 @@ import (
 
 	"leat/operators/tablerows"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // asTable is the step of a relation.AsTable.

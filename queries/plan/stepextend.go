@@ -8,7 +8,7 @@ import (
 	"leat/operators"
 	"leat/operators/stages"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // extendStep is the step of a relation.Extend.

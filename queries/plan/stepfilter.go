@@ -11,7 +11,7 @@ import (
 	"leat/operators/timed"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // ofStage is the source number of a filter that belongs to the stage, and not to one of its sources.

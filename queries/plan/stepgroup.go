@@ -17,7 +17,7 @@ import (
 	"leat/operators/windows"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // groupKey is one element of "group_by".

@@ -8,7 +8,7 @@ import (
 	"leat/operators/held"
 	"leat/operators/lag"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

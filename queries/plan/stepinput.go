@@ -8,7 +8,7 @@ import (
 	"leat/operators/stages"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // readStages prepares a source whose rows come from a relation.Union of earlier stages.

@@ -13,7 +13,7 @@ import (
 	"leat/operators/tablejoin"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

@@ -8,7 +8,7 @@ import (
 	"leat/operators/tables"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // KeyValues are the key-value namespaces that lookups read.

@@ -11,7 +11,7 @@ import (
 	"leat/operators/stages"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // stepRows is the ID of the last step of a stage that other stages read.

@@ -8,9 +8,9 @@ import (
 	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/tables"
+	"leat/queries/output"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/rowformat"
-	"leat/queries/results/output"
+	"leat/queries/plan/internal/rowformat"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
 )

@@ -10,9 +10,9 @@ import (
 	"leat/operators"
 	"leat/operators/consolidation"
 	"leat/queries/expr"
+	"leat/queries/output"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
-	"leat/queries/results/output"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

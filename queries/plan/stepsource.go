@@ -10,8 +10,8 @@ import (
 	"leat/operators"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
-	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/internal/sourcebind"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

@@ -10,7 +10,7 @@ import (
 	"leat/operators/tablerows"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // unnest is the step of a relation.Unnest.

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
-	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/internal/sourcebind"
+	"leat/queries/relation"
 )
 
 // TestTreeWithoutSpec: the phases after lowering need nothing but the tree. A hand-made tree gets the same plan and

@@ -6,8 +6,8 @@ import (
 
 	"leat/dataflow"
 	"leat/operators/windows"
-	"leat/queries/plan/relation"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/sink"
 )
 

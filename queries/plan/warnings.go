@@ -9,14 +9,14 @@ import (
 	"leat/internal/howto"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/plan/advice"
-	"leat/queries/plan/lint"
-	"leat/queries/plan/relation"
-	"leat/queries/plan/rowformat"
+	"leat/queries/output"
+	"leat/queries/plan/internal/lint"
+	"leat/queries/plan/internal/rowformat"
 	"leat/queries/plan/sample"
 	"leat/queries/plan/sinkbind"
-	"leat/queries/results/output"
+	"leat/queries/relation"
 	"leat/queries/spec"
+	"leat/queries/spec/advice"
 )
 
 // WriterCheck knows which queries write to which topics.

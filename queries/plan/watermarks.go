@@ -6,7 +6,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/joins"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // waits reports whether rows wait in a step until the watermark has passed them.

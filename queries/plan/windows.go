@@ -7,7 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/operators/windows"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"leat/codecs"
 	"leat/operators"
-	"leat/queries/plan/relation"
-	"leat/queries/plan/rowformat"
-	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/internal/rowformat"
+	"leat/queries/plan/internal/sourcebind"
+	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
 )

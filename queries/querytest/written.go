@@ -8,7 +8,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/results/output"
+	"leat/queries/output"
 )
 
 // Logs has the logs of queries.

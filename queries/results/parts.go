@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"leat/log"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // Part is the log of one version of a query. The rows of all versions form one sequence of offsets, in which the rows

@@ -11,7 +11,7 @@ import (
 	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/spec"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/admission"
+	"leat/queries/node/admission"
 )
 
 // A write takes about bufferFactor times the size of its rows, and at most writeBytes.

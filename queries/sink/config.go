@@ -13,7 +13,7 @@ import (
 	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/admission"
+	"leat/queries/node/admission"
 )
 
 // Config has what a pump needs.

@@ -2,7 +2,7 @@ package sink
 
 import (
 	"leat/codecs"
-	"leat/queries/results/output"
+	"leat/queries/output"
 )
 
 // KeptKey says where the result log has the record key that a sink with "key": "key()" writes.

@@ -6,7 +6,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/dataflow"
-	"leat/queries/results/output"
+	"leat/queries/output"
 )
 
 // RowKeys computes the keys that rows have in a target.

@@ -5,7 +5,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/results/output"
+	"leat/queries/output"
 )
 
 // Skip is a row that could not be written.

@@ -15,8 +15,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/engine/admission"
-	"leat/queries/results/output"
+	"leat/queries/node/admission"
+	"leat/queries/output"
 )
 
 // Pump copies one log of a query to its sink.

@@ -7,7 +7,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 )
 
 // A sweep deletes the keys that earlier versions of a query have written to a target and that the current version does

@@ -10,7 +10,7 @@ import (
 
 	"leat/codecs"
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 )
 
 // maxSweptKeys is the number of keys that a sweep compares in one pass over the logs. They take up to 150 MB. The state

@@ -11,8 +11,8 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/operators"
+	"leat/queries/output"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 )
 
 // wholeValues are the keys of rows that consist of their key.

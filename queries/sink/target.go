@@ -7,7 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/spec"
 )
 

@@ -1,7 +1,7 @@
 package sink
 
 import (
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/spec"
 )
 

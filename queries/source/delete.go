@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/supervisor"
 )
 
 // A deletion marks the entry. The leader of the metadata shard then deletes the topics and documents, calls

@@ -9,7 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/internal/suggest"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/supervisor"
 )
 
 // Host is the part of a Manager that its drivers use. It is safe for concurrent use.

@@ -13,8 +13,8 @@ import (
 	"leat/internal/howto"
 	"leat/internal/memory"
 	"leat/log/bus"
-	"leat/queries/engine/localstore"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/localstore"
+	"leat/queries/node/supervisor"
 	"leat/queries/source/store"
 )
 

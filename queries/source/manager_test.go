@@ -16,7 +16,7 @@ import (
 	"leat/connectors/sources/cdc"
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/engine/localstore"
+	"leat/queries/node/localstore"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 	"leat/queries/source/store"

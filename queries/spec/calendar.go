@@ -6,7 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // calendar reads "time_zone" and "offset" of windows; nil if there is neither.

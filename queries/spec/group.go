@@ -9,7 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/suggest"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/suggest"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // Over is the member "over", or an element of its list.

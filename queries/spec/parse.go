@@ -11,7 +11,7 @@ import (
 	"leat/internal/howto"
 	"leat/internal/suggest"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // The members of a query and of a source.

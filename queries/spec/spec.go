@@ -6,7 +6,7 @@ import (
 	"leat/codecs"
 	"leat/log/bus"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sql/linerecord"
 )
 

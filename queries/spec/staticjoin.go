@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"leat/dataflow"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // StaticAdvice says how to join a stream with a file.

@@ -8,7 +8,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // Top is the member "top". Its fields name members of the output rows, or fields below these. Their Path is empty if

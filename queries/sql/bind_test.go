@@ -9,7 +9,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )

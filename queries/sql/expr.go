@@ -10,7 +10,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"leat/codecs"
-	"leat/queries/sql/astext"
+	"leat/queries/sql/internal/astext"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"

@@ -3,7 +3,7 @@ package sql
 import (
 	"slices"
 
-	"leat/queries/sql/astext"
+	"leat/queries/sql/internal/astext"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltype"

@@ -11,7 +11,8 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"leat/codecs"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
+	"leat/queries/sql/internal/staging"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/rules"
@@ -19,7 +20,6 @@ import (
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
-	"leat/queries/sql/staging"
 )
 
 // PlannerVersion is the newest version of the planner. Package rules says what each version does.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"

@@ -14,9 +14,9 @@ import (
 
 // untranslated lists what a file or a folder may name without package howto.
 var untranslated = map[string][]string{
-	"cluster/membership":         {"leat cluster"},     // the operator reads these when a node does not start
-	"queries/adhoc/filerun":      {"--input", "--now"}, // it runs only on the command line
-	"queries/status/audience.go": {"leat query"},       // it reads stored messages
+	"cluster/membership":                {"leat cluster"},     // the operator reads these when a node does not start
+	"queries/adhoc/filerun":             {"--input", "--now"}, // it runs only on the command line
+	"queries/manage/status/audience.go": {"leat query"},       // it reads stored messages
 
 	// The reference of the HTTP API.
 	"api/httperror/table.go":  {"GET /", "POST /", "PUT /", "DELETE /", "PATCH /"},

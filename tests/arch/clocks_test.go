@@ -14,10 +14,10 @@ const timeless = "log codecs dataflow operators queries connectors cluster/state
 var clocked = map[string]string{
 	"log/bus":                                 "a call waits for a partition that is being moved",
 	"queries/adhoc/filerun":                   "it waits for more lines from a pipe",
-	"queries/engine/localstore":               "writing and closing wait for the disk for a limited time",
-	"queries/adhoc/snapshot":                  "a statement has deadlines",
+	"queries/node/localstore":                 "writing and closing wait for the disk for a limited time",
+	"queries/results/snapshot":                "a statement has deadlines",
 	"queries/adhoc/statements":                "a statement has deadlines, and a time at which it began",
-	"queries/workload":                        "statements run in time slices",
+	"queries/node/workload":                   "statements run in time slices",
 	"queries/definitions":                     "a run waits for a source to get its new columns",
 	"queries/sql/pgcatalog":                   "the offset of a time zone depends on the date",
 	"connectors/sources/postgres":             "connections have deadlines, and Postgres expects regular messages",

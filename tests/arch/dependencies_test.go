@@ -28,7 +28,7 @@ var doors = map[string]string{
 	"github.com/santhosh-tekuri":        "codecs/registry",
 	"github.com/expr-lang/expr":         "queries/expr",
 	"github.com/sqlc-dev/oliphant":      "queries/sql",
-	"github.com/cockroachdb/pebble":     "queries/engine/localstore",
+	"github.com/cockroachdb/pebble":     "queries/node/localstore",
 	"github.com/jackc/pgx":              "api/postgres connectors/sinks/postgres connectors/sources/postgres tests/torture tests/sim tests/bench tests/sql",
 	"github.com/jackc/pglogrepl":        "connectors/sources/postgres",
 	"github.com/parquet-go":             "codecs/parquetfile",

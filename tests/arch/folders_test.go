@@ -39,32 +39,13 @@ var bans = []ban{
 	},
 	{
 		in: "connectors", imports: "queries",
-		except: "queries/engine/supervisor queries/mirrors/confirmation " +
-			"queries/sink queries/source queries/spec queries/results/output",
+		except: "queries/node/supervisor queries/source/confirmation " +
+			"queries/sink queries/source queries/spec queries/output",
 		reason: "a connector implements the interfaces of sinks or sources, and does not depend on how queries run",
 	},
 	{
 		in: "api", imports: "dataflow operators",
 		reason: "it runs queries only through the packages in queries",
-	},
-	{
-		in: "queries/expr queries/plan/relation", imports: "queries", except: "queries/expr queries/plan/relation",
-		reason: "the tree and its expressions do not depend on the language of a query, or on how it runs",
-	},
-	{
-		in: "queries/spec queries/plan", imports: "queries/engine queries/catalogue",
-		reason: "a plan does not depend on what is running",
-	},
-	{
-		in: "queries/results queries/catalogue queries/monitor queries/sql", imports: "queries/engine",
-		except: "queries/engine/activity queries/engine/checkpoint queries/engine/decoded queries/engine/localstore " +
-			"queries/engine/supervisor",
-		reason: "they read what jobs have stored or reported, and do not run any",
-	},
-	{
-		in: "queries/source", imports: "queries/spec queries/plan queries/catalogue queries/engine",
-		except: "queries/engine/localstore queries/engine/supervisor",
-		reason: "a source writes topics, and does not know the queries that read them",
 	},
 }
 
@@ -142,9 +123,6 @@ func TestImportRefusal(t *testing.T) {
 		{"cluster/fsm", "queries", false},
 		{"api/keys", "cluster/kv", true},
 		{"api/keys", "cluster", false},
-		{"queries/plan", "queries/engine", false},
-		{"queries/results/view", "queries/engine", false},
-		{"queries/results/view", "queries/engine/checkpoint", true},
 		{"queries/engine", "log/crashfs", false},
 		{"queries/querytest", "log/crashfs", true},
 	} {

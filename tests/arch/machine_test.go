@@ -20,7 +20,7 @@ var unsimulated = map[string]string{
 	"it implements the real machine": "cmd/server/machine.go cmd/server/process.go cmd/server/openfiles_ " +
 		"cmd/server/uptime_ log/osfs log/space_ log/advice_",
 	"it selects the real machine unless it is given another one": "cluster/config.go cluster/raftlog/store.go " +
-		"cluster/host/files.go queries/engine/localstore/adapter.go",
+		"cluster/host/files.go queries/node/localstore/adapter.go",
 	"it tunes a connection if that is a socket": "api/gate/socket_ cluster/peer/tcp_",
 	"it concerns the whole process":             "internal/headroom/ cmd/server/notify.go",
 	"the operator's files are not in the data directory": "cmd/config/file.go cmd/server/certificates.go " +

@@ -17,11 +17,11 @@ import (
 	"leat/log"
 	"leat/operators/aggregates"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/keyedlog"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/keyedlog"
 )
 
 // checkAccounted restores the last checkpoint into new operators, and fails unless they count the same bytes of state as

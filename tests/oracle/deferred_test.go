@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
 )
 
 // chooseDeferral lets most schedules commit results without the state, for a few epochs or for the whole backlog.

@@ -10,8 +10,8 @@ import (
 	"leat/log"
 	"leat/queries/engine"
 	"leat/queries/plan"
-	"leat/queries/plan/relation"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

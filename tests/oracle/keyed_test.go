@@ -12,10 +12,10 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/keyedlog"
+	"leat/queries/output"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/keyedlog"
 )
 
 // keyedSchedule is the part of a schedule that decides where keyed state is kept.

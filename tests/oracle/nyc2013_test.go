@@ -16,12 +16,12 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/engine"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 )
 
 // flightQuery is a query over a year of flights, day by day and by origin.
@@ -282,7 +282,7 @@ func (f *flightTable) onNode(t *testing.T, n int) {
 		_, err := node.Topics.Append(ctx, bus.Append{Topic: "flights", Partition: p, Block: b})
 		return err
 	})
-	manager := queries.NewManager(queries.ManagerConfig{
+	manager := manage.NewManager(manage.ManagerConfig{
 		Topics: node.Topics, Docs: node.Documents, Clock: querytest.BubbleClock{}, Owner: "one",
 	})
 	running, end := context.WithCancel(ctx)
@@ -334,7 +334,7 @@ func startNode(t *testing.T, ctx context.Context) *cluster.Node {
 }
 
 // collect reads one of a query's logs until it is complete.
-func collect(t *testing.T, ctx context.Context, m *queries.Manager, name string, of output.Log) []string {
+func collect(t *testing.T, ctx context.Context, m *manage.Manager, name string, of output.Log) []string {
 	t.Helper()
 	var list []string
 	for at := log.Offset(0); ; {

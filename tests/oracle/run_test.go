@@ -17,11 +17,11 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/moments"
 )
 
 // observed is what a query has left behind.

@@ -16,12 +16,12 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/moments"
 )
 
 // sourceShard has the topics of the source "db".

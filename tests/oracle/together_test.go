@@ -19,11 +19,11 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
-	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/moments"
 )
 
 // TestOracleTogether runs random queries over one topic at the same time, so that they share decoded records. They begin,

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
 )
 
 // boundedRun is the output of a bounded query, with its row counts.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -20,7 +20,7 @@ func TestSemantics04Budget(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Options.StateLimit = 100_000 })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Options.StateLimit = 100_000 })
 		m.create(liveSpec)
 		m.create(`{"name":"stateless","source":{"topic":"in"}}`)
 		if s := m.status("q"); s.State != "running" || s.Rows.Out != 1 {
@@ -56,7 +56,7 @@ func TestRebuildFailsBeforeTheCurrentVersion(t *testing.T) {
 				}
 			}
 		}
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.StateBytes = 600_000 })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.StateBytes = 600_000 })
 		m.create(liveSpec)
 		b.Interfere(func(_ int, t bus.Txn) fakebus.Outcome { // so that the new version never takes over
 			if slices.ContainsFunc(t.Puts, func(d bus.Doc) bool { return strings.Contains(string(d.Value), `"earlier"`) }) {
@@ -93,7 +93,7 @@ func TestSemantics04NodeBudget(t *testing.T) {
 		if err := b.CreateTopic("other", 1); err != nil {
 			t.Fatal(err)
 		}
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.StateBytes = 400_000 })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.StateBytes = 400_000 })
 		counting := func(name, topic string) string {
 			return fmt.Sprintf(`{"name":%q,"source":{"topic":%q,"event_time":"t"},"group_by":["k"],"window":{"tumbling":10},"aggregate":{"n":"count()"}}`, name, topic)
 		}

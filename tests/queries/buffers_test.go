@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"leat/internal/memory"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -20,7 +20,7 @@ func withNodeBudget(t *testing.T, test func(*testing.T, *managed, *memory.Budget
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b, node := querytest.Bus(t, nil), memory.NewBudget(128<<20)
-		m := startManager(t, b, "one", withCopies(b), func(c *queries.ManagerConfig) {
+		m := startManager(t, b, "one", withCopies(b), func(c *manage.ManagerConfig) {
 			c.Memory, c.StateBytes, c.Sinks = node, 1<<30, b.Sinks()
 		})
 		stop := sync.OnceFunc(m.stop)

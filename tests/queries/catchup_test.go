@@ -9,8 +9,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries"
 	"leat/queries/engine"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -60,7 +60,7 @@ func (s shop) add(from, to int, topics ...string) {
 
 // start starts a node whose epochs have a few records.
 func (s shop) start(owner string) *managed {
-	return startManager(s.t, s.Bus, owner, func(c *queries.ManagerConfig) {
+	return startManager(s.t, s.Bus, owner, func(c *manage.ManagerConfig) {
 		c.Topics, c.Options = s.stallingBus, engine.Options{BatchRows: 5, EpochRows: 5, ReadBytes: 100, Workers: 1}
 	})
 }

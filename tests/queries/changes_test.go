@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
+	"leat/queries/stored/checkpoint"
 )
 
 // TestChanges: a group's row is emitted in each epoch in which it has changed, and not again when its window closes.

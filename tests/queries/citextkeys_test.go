@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"leat/internal/fault"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/source/store"
 )
 
@@ -71,7 +71,7 @@ func TestSinkKeyKeepsTheRulesOfCitext(t *testing.T) {
 	} {
 		t.Run(statement, func(t *testing.T) {
 			withStaff(t, func(s *sourceScene) {
-				withSinks := func(c *queries.ManagerConfig) { c.Sinks = s.bus.Sinks() }
+				withSinks := func(c *manage.ManagerConfig) { c.Sinks = s.bus.Sinks() }
 				s.restartManager(withSinks)
 				s.create(sqlSpec("plain", statement))
 				s.create(named("q", `"sql":"`+statement+`","sink":{"topic":"out","key":"email"}`))

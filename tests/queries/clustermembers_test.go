@@ -20,13 +20,13 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/results"
-	"leat/queries/results/output"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // clusterNode is a real node in this process, with its manager.
@@ -34,7 +34,7 @@ type clusterNode struct {
 	id          string
 	node        *cluster.Node
 	own         cluster.Services // the node's services, which forward writes to the leader
-	manager     *queries.Manager
+	manager     *manage.Manager
 	catalogue   *catalogue.Catalogue
 	halt        func()
 	managerDone chan struct{} // closed once the manager has ended
@@ -50,7 +50,7 @@ func (spaciousStorage) Shortage() int64 { return 0 }
 
 // commitGate blocks the next epoch commit once it is armed.
 type commitGate struct {
-	queries.Documents
+	manage.Documents
 	mu      sync.Mutex
 	armed   bool
 	arrived chan bus.Txn
@@ -132,7 +132,7 @@ func (c *testCluster) open(config cluster.Config) *clusterNode {
 	own := node.Forwarding
 	s := &clusterNode{id: config.NodeID, node: node, own: own, managerDone: make(chan struct{}), ended: make(chan struct{})}
 	s.held = commitGate{Documents: own.Documents, arrived: make(chan bus.Txn, 1), release: make(chan struct{}), outcome: make(chan error, 1)}
-	s.manager = queries.NewManager(queries.ManagerConfig{
+	s.manager = manage.NewManager(manage.ManagerConfig{
 		SinkKinds: connectors.SinkKinds(),
 		Topics:    own.Topics, Docs: &s.held, Sinks: own.Topics, Clock: querytest.BubbleClock{}, Leaders: node.Leaders, Owner: s.id, Storage: spaciousStorage{own.Storage},
 		Options: engine.Options{EpochInterval: 10 * time.Millisecond}, HasReplica: own.Topics.HasReplica,

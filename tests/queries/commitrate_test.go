@@ -9,9 +9,9 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/turns"
+	"leat/queries/manage"
+	"leat/queries/node/turns"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
@@ -29,7 +29,7 @@ type busyNode struct {
 
 func startBusyNode(t *testing.T, count int) *busyNode {
 	c, b := &busyNode{}, querytest.Bus(t, nil)
-	c.managed, c.other = startPair(t, b, func(c *queries.ManagerConfig) { c.CommitRate = 5 })
+	c.managed, c.other = startPair(t, b, func(c *manage.ManagerConfig) { c.CommitRate = 5 })
 	for i := range count {
 		c.on("one", c.Create, renamed(totalSpec, fmt.Sprint("q", i)))
 	}

@@ -12,7 +12,7 @@ import (
 
 	"leat/connectors"
 	"leat/internal/testenv"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -45,7 +45,7 @@ func (l *fakeCrashLog) listed() []string {
 // crashingValues has namespaces that are slow to read. The suffix of a name is the delay. If the name begins with
 // "fatal", the process crashes after that delay.
 type crashingValues struct {
-	queries.Values
+	manage.Values
 	crashed chan struct{}
 	crash   func()
 }
@@ -77,7 +77,7 @@ type crashingCluster struct {
 // newCrashingCluster creates the queries q0, q1 and so on, each with a lookup in the namespace at that index.
 func newCrashingCluster(t *testing.T, nodes int, namespaces ...string) *crashingCluster {
 	c := &crashingCluster{t: t, bus: querytest.Bus(t, []string{`{"k":"a"}`}), logs: make([][]string, nodes)}
-	m := queries.NewManager(queries.ManagerConfig{Topics: c.bus, Docs: c.bus, SinkKinds: connectors.SinkKinds(), Clock: querytest.BubbleClock{}, Owner: "creator"})
+	m := manage.NewManager(manage.ManagerConfig{Topics: c.bus, Docs: c.bus, SinkKinds: connectors.SinkKinds(), Clock: querytest.BubbleClock{}, Owner: "creator"})
 	for i, name := range namespaces {
 		spec := fmt.Sprintf(`{"name":"q%d","source":{"topic":"in"},"lookup":{"kv":%q,"key":"k","as":"v","type":"left"}}`,
 			i, name)
@@ -94,7 +94,7 @@ func (c *crashingCluster) start(node int, leads bool) (*managed, *fakeCrashLog, 
 	values := &crashingValues{Values: &fakebus.Values{}, crashed: make(chan struct{})}
 	values.crash = sync.OnceFunc(func() { close(values.crashed) })
 	c.logs[node] = nil
-	m := startManager(c.t, c.bus, fmt.Sprint("process", c.processes), func(config *queries.ManagerConfig) {
+	m := startManager(c.t, c.bus, fmt.Sprint("process", c.processes), func(config *manage.ManagerConfig) {
 		config.Crashes, config.Values = log, values
 		if c.harmless {
 			config.Values = values.Values

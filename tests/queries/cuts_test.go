@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
@@ -65,7 +65,7 @@ func TestWaitForASourceIsReported(t *testing.T) {
 		orders.write(store.Waiting, "", 0)
 		var nodes []*managed
 		for _, node := range []string{"one", "two"} {
-			m := startManager(t, b, node, func(c *queries.ManagerConfig) { c.Leaders = nodeLeadership{leaders, node} })
+			m := startManager(t, b, node, func(c *manage.ManagerConfig) { c.Leaders = nodeLeadership{leaders, node} })
 			defer m.stop()
 			nodes = append(nodes, m)
 		}

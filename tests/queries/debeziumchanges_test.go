@@ -13,12 +13,12 @@ import (
 	"leat/codecs/formatstest"
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries"
-	"leat/queries/catalogue"
+	"leat/queries/manage"
+	"leat/queries/manage/status"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
-	"leat/queries/status"
+	"leat/queries/stored/catalogue"
 )
 
 // keyed is a record of the topic "in". An empty key is none.
@@ -111,7 +111,7 @@ func checkTables(t *testing.T, registry *formatstest.Registry, cases []tableCase
 func (c *tableCase) run(t *testing.T, registry *formatstest.Registry, order string, partitions int) (string, status.Status) {
 	b := querytest.Bus(t, make([][]string, partitions)...)
 	start := func() *managed {
-		return startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })
+		return startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 	}
 	m := start()
 	text := `{"name":"q","source":{"topic":"in","table":` + c.table + `}` + c.rest + `}`

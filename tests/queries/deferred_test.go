@@ -15,11 +15,11 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
 )
 
 // crashedInBacklog returns a manager that does not run, with a query whose node has crashed after 35 of 60 records. The
@@ -31,7 +31,7 @@ func crashedInBacklog(t *testing.T) (m *managed, restart func() *managed) {
 	}
 	b := querytest.Bus(t, records)
 	restart = func() *managed {
-		return startManager(t, b, "any", func(c *queries.ManagerConfig) {
+		return startManager(t, b, "any", func(c *manage.ManagerConfig) {
 			c.Options = engine.Options{BatchRows: 5, EpochRows: 5, EpochBytes: 100, Backlog: 1, SaveInterval: time.Hour}
 		})
 	}
@@ -173,7 +173,7 @@ func TestFailureInABacklogLosesNothing(t *testing.T) {
 						`"aggregate":{"n":"count()"},"max_state_bytes":%d,"max_disk_bytes":%d`, window, limit, disk))
 				}
 				var damaged atomic.Int64
-				limit, disk, budget, copies := 1<<30, 1<<30, int64(0), func(*queries.ManagerConfig) {}
+				limit, disk, budget, copies := 1<<30, 1<<30, int64(0), func(*manage.ManagerConfig) {}
 				damaged.Store(-1)
 				switch cause {
 				case "max_disk_bytes":
@@ -185,7 +185,7 @@ func TestFailureInABacklogLosesNothing(t *testing.T) {
 				default:
 					damaged.Store(keys / 2)
 				}
-				configure := func(c *queries.ManagerConfig) {
+				configure := func(c *manage.ManagerConfig) {
 					c.Topics, c.StateBytes = lossyReads{b, &damaged}, budget
 					c.Options = engine.Options{
 						BatchRows: 50, EpochRows: 50, EpochBytes: 1000, ReadBytes: 1000, Backlog: 1, SaveInterval: time.Hour,

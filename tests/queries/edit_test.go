@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/queries"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
 )
 
 // edit changes the spec of "q".
@@ -171,7 +171,7 @@ func TestEditDistinctOrder(t *testing.T) {
 		values.Put("names", "a", `{"n":"A","m":7}`)
 		values.Put("names", "b", `{"n":"B","m":8}`)
 		start := func(owner string) *managed {
-			return startManager(t, b, owner, func(c *queries.ManagerConfig) { c.Values = values })
+			return startManager(t, b, owner, func(c *manage.ManagerConfig) { c.Values = values })
 		}
 		m := start("one")
 		const fields = `"k":"k","x":"e.x","y":"e.y","n":"o.n","m":"o.m","h":"header(\"h\")","a":"append_time == 0"`

@@ -9,7 +9,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -68,7 +68,7 @@ func avroInsert(t *testing.T, id int, schema, row string) string {
 func startWithSchemas(t *testing.T, records func(put func(schema string) int) []string) (*managed, *fakebus.Bus) {
 	registry := formatstest.New()
 	b := querytest.Bus(t, records(func(schema string) int { return registry.Put("in-value", "AVRO", schema) }))
-	return startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) }), b
+	return startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) }), b
 }
 
 // inBothFormats runs a test with the orders in JSON and in Avro.
@@ -329,7 +329,7 @@ func TestSinkSchemaAndEnvelope(t *testing.T) {
 		registry, schema := formatstest.New(), avroEnvelope(orderColumns)
 		registry.Put("out-value", "AVRO", `{"type":"record","name":"r","fields":[{"name":"x","type":["null","boolean"]}]}`)
 		b := querytest.Bus(t, []string{avroInsert(t, registry.Put("in-value", "AVRO", schema), schema, orders[0])})
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 		defer m.stop()
 		for members, accepted := range map[string]bool{
 			`"select":{"x":"created"}`:         true,

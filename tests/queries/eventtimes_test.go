@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"leat/queries/querytest"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 )
 
 // TestStatusHasNotices: the response and the status say how a bare number in the spec is interpreted.

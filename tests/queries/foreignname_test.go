@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"leat/internal/fault"
-	"leat/queries/authz"
+	"leat/queries/manage/authz"
 	"leat/queries/querytest"
 )
 

@@ -13,8 +13,8 @@ import (
 	"leat/codecs/formatstest"
 	"leat/connectors"
 	"leat/internal/fault"
-	"leat/queries"
-	"leat/queries/engine/supervisor"
+	"leat/queries/manage"
+	"leat/queries/node/supervisor"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 )
@@ -36,7 +36,7 @@ func TestTopicEvolves(t *testing.T) {
 		registry := formatstest.New()
 		v1 := registry.Put("in-value", "AVRO", eventV1)
 		b := querytest.Bus(t, []string{querytest.Avro(t, v1, eventV1, `{"t":1,"k":"a","v":1,"old":"x"}`)})
-		withFormats := func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) }
+		withFormats := func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) }
 		m := startManager(t, b, "one", withFormats)
 		m.create(`{"name":"q","source":{"topic":"in"}}`)
 		rows := []string{`{"t":1,"k":"a","v":1,"old":"x"}`}
@@ -91,7 +91,7 @@ func TestNestedEvolution(t *testing.T) {
 		registry := formatstest.New()
 		v1 := registry.Put("in-value", "AVRO", tripV1)
 		b := querytest.Bus(t, []string{querytest.Avro(t, v1, tripV1, `{"t":1,"legs":[{"from":"JFK","miles":1,"class":"Y","seat":7}]}`)})
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 		m.create(`{"name":"q","source":{"topic":"in"},"filter":"t < 3","select":{"from":"legs[0].from","class":"legs[0].class"}}`)
 		rows := []string{`{"from":"JFK","class":"Y"}`}
 		m.wantResults(rows...)
@@ -107,7 +107,7 @@ func TestNestedEvolution(t *testing.T) {
 		m.create(`{"name":"q","source":{"topic":"in","schema":"in-value:1"},"select":{"from":"legs[0].from","seat":"legs[0].seat"}}`)
 		m.wantResults(`{"from":"JFK","seat":7}`, `{"from":"EWR","seat":"7A"}`)
 		m.stop()
-		m = startManager(t, b, "two", func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })
+		m = startManager(t, b, "two", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 		want := `topic "in": the schema with the id 2 is read as it is written where it does not fit the schema in-value version 1: field "seat" of Leg: string cannot be read as int`
 		if s := m.status("q"); len(s.Warnings) != 1 || s.Warnings[0] != want {
 			t.Errorf("warnings after a restart of the process %q, want %q", s.Warnings, want)
@@ -123,7 +123,7 @@ func TestRegistryUnavailable(t *testing.T) {
 		registry := formatstest.New()
 		registry.Put("in-value", "AVRO", eventV3)
 		b := querytest.Bus(t, []string{querytest.Avro(t, 1, eventV3, `{"t":1,"k":"a","v":1}`)})
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 		m.create(`{"name":"q","source":{"topic":"in"},"select":{"k":"k"}}`)
 		m.wantResults(`{"k":"a"}`)
 		registry.Lag()
@@ -148,7 +148,7 @@ func TestPreviewFormats(t *testing.T) {
 	registry := formatstest.New()
 	v3 := registry.Put("in-value", "AVRO", eventV3)
 	b := querytest.Bus(t, []string{querytest.Avro(t, v3, eventV3, `{"t":1,"k":"a","v":1}`), querytest.Avro(t, 0, eventV3, `{"t":2,"k":"b","v":2}`)})
-	m := queries.NewManager(queries.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one", Formats: formats.New(registry)})
+	m := manage.NewManager(manage.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one", Formats: formats.New(registry)})
 	p, err := m.Preview(context.Background(), []byte(`{"name":"q","source":{"topic":"in"},"select":{"k":"k","w":"v * 2"}}`), 10, 10)
 	if err != nil {
 		t.Fatal(err)
@@ -176,7 +176,7 @@ func TestPlanningHonoursTheContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
 		known := &silentFormats{Formats: formats.New(formatstest.New())}
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Formats = known })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = known })
 		defer m.stop()
 		m.create(liveSpec)
 		known.silent.Store(true)

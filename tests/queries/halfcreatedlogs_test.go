@@ -12,7 +12,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
@@ -99,7 +99,7 @@ func TestHalfCreatedLog(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					plain := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})
 					b := &halfCreatedBus{Bus: plain, named: map[string]bool{}, fails: map[string]int{kind: 2}}
-					m := startManager(t, plain, "one", func(c *queries.ManagerConfig) {
+					m := startManager(t, plain, "one", func(c *manage.ManagerConfig) {
 						c.Topics, c.Docs, c.Sinks, c.Spaces = b, b, plain.Sinks(), &fakebus.Spaces{}
 					})
 					defer m.stop()
@@ -131,7 +131,7 @@ func TestPartitionNotOpen(t *testing.T) {
 			defer b.mu.Unlock()
 			b.named["in"] = is
 		}
-		m := startManager(t, plain, "one", func(c *queries.ManagerConfig) { c.Topics = b })
+		m := startManager(t, plain, "one", func(c *manage.ManagerConfig) { c.Topics = b })
 		defer m.stop()
 		m.create(liveSpec)
 		if s := m.status("q"); s.State != stateRunning || !strings.Contains(s.Error, "not open yet") {

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/queries/manage/status"
 	"leat/queries/querytest"
-	"leat/queries/status"
 )
 
 // TestHistory: a node keeps the samples of the last hour.

@@ -13,16 +13,16 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
+	"leat/queries/manage/status"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/querytest/fetchtest"
 	"leat/queries/results"
-	"leat/queries/results/fetch/fetchtest"
-	"leat/queries/results/output"
 	"leat/queries/spec"
-	"leat/queries/status"
+	"leat/queries/stored/checkpoint"
 )
 
 const idleSpec = `{"name":"q","source":{"topic":"in","event_time":"t","idle_timeout":"30s"},"group_by":["k"],` +
@@ -224,7 +224,7 @@ func TestSemantics01ReaderLagIsNotIdle(t *testing.T) {
 			want = append(want, fmt.Sprintf(`{"k":"a","n":10,"window_start":%d,"window_end":%d}`, start, start+10))
 		}
 		b := querytest.Bus(t, rows, nil)
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Options = engine.Options{BatchRows: 1, LeadBytes: 1, EpochRows: 1} })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Options = engine.Options{BatchRows: 1, LeadBytes: 1, EpochRows: 1} })
 		m.create(idleSpec)
 		if s := m.status("q"); s.Partitions[0].Lag == 0 {
 			t.Fatal("nothing was held back")

@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
 	"leat/queries/querytest"
+	"leat/queries/stored/checkpoint"
 )
 
 func TestRecordsWithoutEffectAreSeldomCommitted(t *testing.T) {
@@ -22,7 +22,7 @@ func TestRecordsWithoutEffectAreSeldomCommitted(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				b := querytest.Bus(t, nil)
-				m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Options.QuietInterval = 5 * time.Second })
+				m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Options.QuietInterval = 5 * time.Second })
 				defer m.stop()
 				m.create(`{"name":"q","source":{"topic":"in","event_time":"t"},"filter":"heat > 100"` + steps + `}`)
 				sent := int64(0)
@@ -68,7 +68,7 @@ func TestOpenWindowsAreSeldomCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)
 		start := func() *managed {
-			return startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Options.QuietInterval = 5 * time.Second })
+			return startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Options.QuietInterval = 5 * time.Second })
 		}
 		m := start()
 		defer func() { m.stop() }()

@@ -12,12 +12,12 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
+	"leat/queries/stored/checkpoint"
 )
 
 // interruptible is a query whose results do not depend on the order of its filter conditions or of its selected fields.
@@ -69,7 +69,7 @@ func (q *interruptible) text(r *rand.Rand) string {
 func (q *interruptible) run(t *testing.T, r *rand.Rand, steps [][2][]string, interrupted bool) (rows []string, counts checkpoint.RowCounts) {
 	b := querytest.Bus(t, nil, nil)
 	start := func() *managed {
-		return startManager(t, b, fmt.Sprint(r.Uint64()), func(c *queries.ManagerConfig) {
+		return startManager(t, b, fmt.Sprint(r.Uint64()), func(c *manage.ManagerConfig) {
 			if interrupted {
 				c.Options = engine.Options{BatchRows: 1 + r.IntN(20), EpochBytes: 1 + r.IntN(2000), Workers: 1 + r.IntN(2)}
 			}

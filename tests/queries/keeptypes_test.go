@@ -9,7 +9,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/avrocodec"
 	"leat/internal/feature"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
 )
 
 const typedAvro = `{"type":"record","name":"In","fields":[

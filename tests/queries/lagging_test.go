@@ -8,7 +8,7 @@ import (
 
 	"leat/connectors"
 	"leat/internal/fault"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
@@ -31,11 +31,11 @@ func (b *laggingBus) Barrier(context.Context, uint64, ...string) error {
 func TestSpecAtLaggingNode(t *testing.T) {
 	t.Parallel()
 	const text = `{"name":"q","source":{"topic":"in"},"filter":"v > 1"}`
-	for name, call := range map[string]func(*queries.Manager, context.Context, []byte) (string, spec.Warnings, bool, error){
-		"create": (*queries.Manager).Create, "edit": (*queries.Manager).Edit, "rebuild": (*queries.Manager).Rebuild,
+	for name, call := range map[string]func(*manage.Manager, context.Context, []byte) (string, spec.Warnings, bool, error){
+		"create": (*manage.Manager).Create, "edit": (*manage.Manager).Edit, "rebuild": (*manage.Manager).Rebuild,
 	} {
 		b := &laggingBus{Bus: querytest.Bus(t, nil)}
-		m := queries.NewManager(queries.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}})
+		m := manage.NewManager(manage.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}})
 		if name != "create" {
 			if _, _, _, err := m.Create(t.Context(), []byte(text)); err != nil {
 				t.Fatal(err)

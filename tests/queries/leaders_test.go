@@ -13,13 +13,13 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
-	"leat/queries/results/output"
+	"leat/queries/querytest/fetchtest"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // leadership records which of two nodes leads all shards.
@@ -67,7 +67,7 @@ func startTwoNodes(t *testing.T) (b *fakebus.Bus, s *leadership, on func(name st
 	b = querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`})
 	s = &leadership{leader: "one", changed: make(chan struct{})}
 	return b, s, func(name string) *managed {
-		return startManager(t, b, name, func(c *queries.ManagerConfig) { c.Leaders = nodeLeadership{s, name} })
+		return startManager(t, b, name, func(c *manage.ManagerConfig) { c.Leaders = nodeLeadership{s, name} })
 	}
 }
 
@@ -141,7 +141,7 @@ func TestRunsStartWhileReadsStall(t *testing.T) {
 		one.create(liveSpec)
 		one.stop()
 		docs := stallingDocs{b, nodeLeadership{s, "two"}, new(atomic.Bool), make(chan struct{})}
-		two := startManager(t, b, "two", func(c *queries.ManagerConfig) { c.Docs, c.Leaders = docs, docs })
+		two := startManager(t, b, "two", func(c *manage.ManagerConfig) { c.Docs, c.Leaders = docs, docs })
 		defer two.stop()
 		defer close(docs.resume)
 		synctest.Wait()
@@ -186,7 +186,7 @@ func TestRunsOutlastAFailedCatalogueRead(t *testing.T) {
 	testenv.VirtualTime(t, func(t *testing.T) {
 		b, s, _ := startTwoNodes(t)
 		docs := cutOffDocs{b, new(atomic.Bool)}
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Docs, c.Leaders = docs, nodeLeadership{s, "one"} })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Docs, c.Leaders = docs, nodeLeadership{s, "one"} })
 		defer m.stop()
 		m.create(liveSpec)
 		synctest.Wait()
@@ -210,7 +210,7 @@ func TestFencedQueryIsReclaimed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`})
 		s := &leadership{leader: "one", changed: make(chan struct{})}
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Leaders = nodeLeadership{s, "one"} })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Leaders = nodeLeadership{s, "one"} })
 		m.create(liveSpec)
 		synctest.Wait()
 		claimElsewhere(t, b, m, "two")
@@ -351,8 +351,8 @@ func TestCleanupByTheNodeThatRanTheQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
 		slow := &slowBus{Bus: b, log: output.Late.Topic("1"), asked: make(chan struct{}), granted: make(chan struct{})}
-		one := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Leaders = splitLeadership{} })
-		two := startManager(t, b, "two", func(c *queries.ManagerConfig) { c.Leaders, c.Topics = splitLeadership{queries: true}, slow })
+		one := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Leaders = splitLeadership{} })
+		two := startManager(t, b, "two", func(c *manage.ManagerConfig) { c.Leaders, c.Topics = splitLeadership{queries: true}, slow })
 		one.create(liveSpec)
 		<-slow.asked
 		if err := one.Delete(t.Context(), "q"); err != nil {

@@ -14,7 +14,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -153,7 +153,7 @@ func TestResumeAfterDeletedRecords(t *testing.T) {
 
 // delayedDocs signals changes of the catalogue only when notify is called.
 type delayedDocs struct {
-	queries.Documents
+	manage.Documents
 	mu      sync.Mutex
 	changed chan struct{}
 }
@@ -189,7 +189,7 @@ func TestResumeThroughAnotherNode(t *testing.T) {
 			return fakebus.Pass
 		})
 		docs := &delayedDocs{Documents: b, changed: make(chan struct{})}
-		one := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Docs, c.Leaders = docs, nodeLeadership{s, "one"} })
+		one := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Docs, c.Leaders = docs, nodeLeadership{s, "one"} })
 		if st := one.status("q"); one.Runs().Find("1") == nil || st.State != stateFailed {
 			t.Fatalf("the query has not failed: %+v", st)
 		}
@@ -211,7 +211,7 @@ func TestResumeThroughAnotherNode(t *testing.T) {
 func TestLifecycleOfUnknownQueries(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, nil)
-	m := queries.NewManager(queries.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one"})
+	m := manage.NewManager(manage.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one"})
 	for _, call := range []func(context.Context, string) error{m.Pause, m.Resume, m.Restart} {
 		if err := call(t.Context(), "q"); fault.KindOf(err) != fault.NotFound {
 			t.Errorf("got %v", err)
@@ -237,7 +237,7 @@ func TestResultsDoNotReadTheSource(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := &readCounter{Bus: querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})}
-		m := startManager(t, b.Bus, "one", func(c *queries.ManagerConfig) { c.Topics = b })
+		m := startManager(t, b.Bus, "one", func(c *manage.ManagerConfig) { c.Topics = b })
 		m.create(liveSpec)
 		m.must(m.Pause)
 		querytest.Append(t, b.Bus, 0, `{"t":22,"k":"a"}`)
@@ -261,7 +261,7 @@ func TestResumeRetriesAFailedQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"a":1}`})
 		var damaged atomic.Int64
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Topics = lossyReads{b, &damaged} })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Topics = lossyReads{b, &damaged} })
 		defer m.stop()
 		m.create(`{"name":"q","source":{"topic":"in"}}`)
 		settle()

@@ -7,22 +7,22 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries"
 	"leat/queries/engine"
+	"leat/queries/manage"
+	"leat/queries/manage/status"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/status"
 )
 
 // startWithDisk starts a manager whose queries can spill to disk.
 func startWithDisk(t *testing.T, b *fakebus.Bus, budget int64) *managed {
-	return startManager(t, b, "one", withCopies(b), func(c *queries.ManagerConfig) { c.StateBytes = budget })
+	return startManager(t, b, "one", withCopies(b), func(c *manage.ManagerConfig) { c.StateBytes = budget })
 }
 
 // withCopies gives each job a local copy, as a node does, so that its state can spill to disk.
-func withCopies(b *fakebus.Bus) func(*queries.ManagerConfig) {
+func withCopies(b *fakebus.Bus) func(*manage.ManagerConfig) {
 	var copies sync.Map // by the ID of the query
-	return func(c *queries.ManagerConfig) {
+	return func(c *manage.ManagerConfig) {
 		c.HoldCopy = func(id string) engine.Copy {
 			held, _ := copies.LoadOrStore(id, &fakebus.Copy{Bus: b, ID: id})
 			return held.(*fakebus.Copy)

@@ -14,13 +14,13 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/testenv"
-	"leat/queries"
-	"leat/queries/engine/localstore"
 	"leat/queries/engine/statecopy"
-	"leat/queries/engine/supervisor"
+	"leat/queries/manage"
+	"leat/queries/manage/status"
+	"leat/queries/node/localstore"
+	"leat/queries/node/supervisor"
 	"leat/queries/querytest"
-	"leat/queries/results/fetch/fetchtest"
-	"leat/queries/status"
+	"leat/queries/querytest/fetchtest"
 )
 
 // onDisk runs a query whose state does not fit in memory, with a real local store. It does not use synctest, because
@@ -47,7 +47,7 @@ func startOnDisk(t *testing.T) *onDisk {
 		Node:   supervisor.Node{Clock: querytest.BubbleClock{}, Logger: slog.New(slog.DiscardHandler)},
 		Topics: b, Docs: b, Stores: stores, Jobs: func() (map[string]uint64, error) { return d.Jobs() },
 	})
-	d.managed = startManager(t, b, "one", func(c *queries.ManagerConfig) { c.HoldCopy = d.copies.Hold })
+	d.managed = startManager(t, b, "one", func(c *manage.ManagerConfig) { c.HoldCopy = d.copies.Hold })
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = d.copies.Run(ctx) })

@@ -12,7 +12,7 @@ import (
 	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -23,7 +23,7 @@ const logStart = 1_800_000_000_000
 // quietTopics has the topics "in" and "other" with eight partitions each, of which only the first gets records.
 type quietTopics struct{ *managed }
 
-func withQuietTopics(t *testing.T, test func(s quietTopics), options ...func(*queries.ManagerConfig)) {
+func withQuietTopics(t *testing.T, test func(s quietTopics), options ...func(*manage.ManagerConfig)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, make([][]string, 8)...)
 		if err := b.CreateTopic("other", 8); err != nil {
@@ -190,7 +190,7 @@ func TestNewPartitionBehindLogTime(t *testing.T) {
 		s.bus.SetTime(logStart + 59_990)
 		querytest.Append(s.t, s.bus, 8, `{}`)
 		s.wantAt(120_000, 2)
-	}, func(c *queries.ManagerConfig) { c.Options.GrowthCheck = time.Second })
+	}, func(c *manage.ManagerConfig) { c.Options.GrowthCheck = time.Second })
 }
 
 // TestLogTimeBesideIdleTimeout: the log time of one side does not make the rows of an idle side late.
@@ -338,12 +338,12 @@ func TestTopicOfWriterWithMaxDelay(t *testing.T) {
 		s.must(s.Delete)
 		s.create(named("q", fromW+","+countByMinute))
 		s.wantAt(125_000, 2)
-	}, func(c *queries.ManagerConfig) { c.Sinks = c.Topics.(*fakebus.Bus).Sinks() })
+	}, func(c *manage.ManagerConfig) { c.Sinks = c.Topics.(*fakebus.Bus).Sinks() })
 }
 
 func TestMaxDelayIsRefused(t *testing.T) {
 	t.Parallel()
-	beside06 := func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) }
+	beside06 := func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) }
 	withQuietTopics(t, func(s quietTopics) {
 		for members, want := range map[string]string{
 			``:                                       `needs "event_time"`,

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -55,7 +55,7 @@ func TestLookupWaitsForStore(t *testing.T) {
 					values.Put("ns", key, "1")
 				}
 				values.down.Store(true)
-				withValues := func(c *queries.ManagerConfig) { c.Values = values }
+				withValues := func(c *manage.ManagerConfig) { c.Values = values }
 				m := startManager(t, b, "one", withValues)
 				defer func() { m.stop() }()
 				m.create(c.spec)

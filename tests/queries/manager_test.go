@@ -15,16 +15,16 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
+	"leat/queries/manage/status"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/querytest/fetchtest"
 	"leat/queries/results"
-	"leat/queries/results/fetch/fetchtest"
-	"leat/queries/results/output"
 	"leat/queries/spec"
-	"leat/queries/status"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // The states and error codes that clients see.
@@ -40,8 +40,8 @@ const (
 
 // managed is a manager that runs in a bubble of synctest.
 type managed struct {
-	*queries.Manager
-	config queries.ManagerConfig
+	*manage.Manager
+	config manage.ManagerConfig
 	// catalogue reads and changes the stored queries directly, as another node would.
 	catalogue *catalogue.Catalogue
 	t         *testing.T
@@ -49,14 +49,14 @@ type managed struct {
 	stop      func()
 }
 
-func startManager(t *testing.T, b *fakebus.Bus, owner string, options ...func(*queries.ManagerConfig)) *managed {
+func startManager(t *testing.T, b *fakebus.Bus, owner string, options ...func(*manage.ManagerConfig)) *managed {
 	t.Helper()
-	c := queries.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.BubbleClock{}, Owner: owner}
+	c := manage.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.BubbleClock{}, Owner: owner}
 	c.Moments = b
 	for _, option := range options {
 		option(&c)
 	}
-	m := queries.NewManager(c)
+	m := manage.NewManager(c)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- m.Run(ctx) }()
@@ -68,7 +68,7 @@ func startManager(t *testing.T, b *fakebus.Bus, owner string, options ...func(*q
 	}}
 }
 
-func catalogueOf(c *queries.ManagerConfig) *catalogue.Catalogue {
+func catalogueOf(c *manage.ManagerConfig) *catalogue.Catalogue {
 	return catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
 }
 
@@ -415,7 +415,7 @@ func TestCleanupDoesNotBlockOtherQueries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := &stuckBus{Bus: querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})}
-		m := startManager(t, b.Bus, "one", func(c *queries.ManagerConfig) { c.Topics = b })
+		m := startManager(t, b.Bus, "one", func(c *manage.ManagerConfig) { c.Topics = b })
 		m.create(strings.Replace(liveSpec, `"q"`, `"other"`, 1))
 		b.stuck.Store(true)
 		if err := m.Delete(t.Context(), "other"); err != nil {

@@ -5,19 +5,19 @@ import (
 	"testing/synctest"
 
 	"leat/internal/feature"
-	"leat/queries"
-	"leat/queries/change"
+	"leat/queries/manage"
+	"leat/queries/manage/change"
 	"leat/queries/querytest"
 	"leat/queries/source/store"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
-	"leat/queries/sql/sqltable"
 )
 
 func TestViewWithoutBindingsIsNotRedirected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSourceScene(t, idKey, idColumn)
-		s.restartManager(func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
+		s.restartManager(func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
 		declare := func(d sqltable.Definition) error {
 			d.Kind = sqltable.View
 			_, err := s.Redefine(t.Context(), change.Redefinition{
@@ -35,7 +35,7 @@ func TestViewWithoutBindingsIsNotRedirected(t *testing.T) {
 		s.check(declare(sqltable.Definition{Name: "w", Select: "SELECT 1 AS a, 2 AS b"}))
 		s.wantError(declare(sqltable.Definition{Name: "w", Select: "SELECT 2 AS b, 1 AS a"}), "other columns")
 
-		s.restartManager(func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V07) })
+		s.restartManager(func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V07) })
 		s.create(sqlSpec("before", "SELECT sum(x) AS x FROM v"))
 		s.check(declare(sqltable.Definition{Name: "w", Select: "SELECT 2 AS b, 7 AS a"}))
 		s.create(sqlSpec("after", "SELECT sum(x) AS x FROM v"))

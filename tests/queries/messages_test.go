@@ -10,8 +10,8 @@ import (
 	"leat/codecs/formatstest"
 	"leat/internal/fault"
 	"leat/internal/feature"
-	"leat/queries"
-	"leat/queries/change"
+	"leat/queries/manage"
+	"leat/queries/manage/change"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 )
@@ -31,7 +31,7 @@ func TestInferredMessageIsKept(t *testing.T) {
 			registry := formatstest.New()
 			registry.Put("in-value", "PROTOBUF", `syntax = "proto3";`+item+order+refund)
 			b := querytest.Bus(t, []string{"\x00\x00\x00\x00\x01\x02\x02\x08\x07"})
-			withFormats := func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) }
+			withFormats := func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) }
 			m := startManager(t, b, "one", withFormats)
 			check := func(after, version string, err error) {
 				t.Helper()
@@ -71,7 +71,7 @@ func TestMessagesBeside06(t *testing.T) {
 			extend A { optional int32 more = 2; }`)
 		b := querytest.Bus(t, []string{"\x08\x01\x10\x02"})
 		var upgraded atomic.Bool
-		config := func(c *queries.ManagerConfig) {
+		config := func(c *manage.ManagerConfig) {
 			c.Formats = formats.New(registry)
 			c.Version = querytest.UpgradeFrom(feature.V06, upgraded.Load)
 		}
@@ -108,7 +108,7 @@ func TestRebuildOfMessageFrom06(t *testing.T) {
 				registry.Put("in-value", "PROTOBUF", `syntax = "proto3"; message Order { int64 id = 1; }
 					message Beat { string host = 1; }`)
 				var upgraded atomic.Bool
-				m := startManager(t, querytest.Bus(t, []string{oldest, beat}), "one", func(c *queries.ManagerConfig) {
+				m := startManager(t, querytest.Bus(t, []string{oldest, beat}), "one", func(c *manage.ManagerConfig) {
 					c.Formats = formats.New(registry)
 					c.Version = querytest.UpgradeFrom(feature.V06, upgraded.Load)
 				})

@@ -12,7 +12,7 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/internal/testenv"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/source/store"
 )
 
@@ -168,7 +168,7 @@ func TestAdviceAfterAChange(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := sceneOf(t, ordersAtFirst)
 			s.stop()
-			s.managed = startManager(t, s.bus, "two", func(c *queries.ManagerConfig) { c.Sinks = s.bus.Sinks() })
+			s.managed = startManager(t, s.bus, "two", func(c *manage.ManagerConfig) { c.Sinks = s.bus.Sinks() })
 			s.create(named("q", c.members))
 			before := s.tableOf("q")
 			s.copyTable(ordersAtFirst, c.after)
@@ -250,7 +250,7 @@ func TestMoreDigits(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := sceneOf(t, tableState{"id", "id:int v:decimal(6,2)", nil, []string{`1={"id":1,"v":1.50}`}})
 			s.stop()
-			s.managed = newLake(t).start(t, s.bus, func(c *queries.ManagerConfig) {
+			s.managed = newLake(t).start(t, s.bus, func(c *manage.ManagerConfig) {
 				c.Sinks, c.Formats = s.bus.Sinks(), formats.New(formatstest.New())
 			})
 			s.create(named("w", followed))
@@ -283,7 +283,7 @@ func TestMoreDigitsInAStream(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := sceneOf(t, tableState{"id", "id:int v:decimal(6,2)", nil, []string{`1={"id":1,"v":1.50}`}})
 			s.stop()
-			s.managed = newLake(t).start(t, s.bus, func(c *queries.ManagerConfig) {
+			s.managed = newLake(t).start(t, s.bus, func(c *manage.ManagerConfig) {
 				c.Sinks, c.Formats = s.bus.Sinks(), formats.New(formatstest.New())
 			})
 			s.create(named("q", `"source":{"topic":"shop.t"},"sink":{"topic":"out","format":"avro"}`+members))

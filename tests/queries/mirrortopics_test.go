@@ -11,13 +11,13 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/engine/supervisor"
-	"leat/queries/mirrors/confirmation"
+	"leat/queries/manage"
+	"leat/queries/node/supervisor"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 	"leat/queries/source"
+	"leat/queries/source/confirmation"
 )
 
 const (
@@ -54,7 +54,7 @@ func withMirror(t *testing.T, partitions int32, test func(*mirrorScene)) {
 		b := fakebus.New()
 		b.SetTime(time.Now().UnixMilli())
 		s := &mirrorScene{down: map[int32]bool{}, state: source.Following, caughtUp: make(chan struct{})}
-		s.managed = startManager(t, b, "one", func(c *queries.ManagerConfig) {
+		s.managed = startManager(t, b, "one", func(c *manage.ManagerConfig) {
 			c.Topics, c.Sinks, c.MirrorSources, c.SourceProgress = mirroredBus{b}, b.Sinks(), s, s.sourceProgress
 			c.Options.GrowthCheck = time.Second
 		})

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -40,7 +40,7 @@ func TestFieldNamesAreTheSameInAllClauses(t *testing.T) {
 				})
 				values := &fakebus.Values{}
 				values.Put("hosts", "web", `{"data.center":"north"}`)
-				m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Values = values })
+				m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Values = values })
 				defer m.stop()
 				spec := `{"name":"q",` + c.spec + `}`
 				if !strings.Contains(spec, `"topic"`) {

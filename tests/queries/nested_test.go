@@ -9,7 +9,7 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/internal/fault"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 )
 
@@ -28,7 +28,7 @@ func withTrace(t *testing.T, test func(*testing.T, *managed)) {
 		record := querytest.Avro(t, registry.Put("in-value", "AVRO", traceSchema), traceSchema,
 			`{"n":1,"spans":[{"id":"YWJj","kind":"KIND_SERVER","tags":[{"key":"a","value":4},{"key":"b.c","value":5}]}]}`)
 		b := querytest.Bus(t, []string{record})
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Formats, c.Sinks = formats.New(registry), b.Sinks() })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats, c.Sinks = formats.New(registry), b.Sinks() })
 		defer m.stop()
 		test(t, m)
 	})

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 )
 
@@ -144,9 +144,9 @@ func TestWhyNoRows(t *testing.T) {
 				}
 				leaders := &leadership{changed: make(chan struct{})}
 				leaders.move("one")
-				m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Leaders = nodeLeadership{leaders, "one"} })
+				m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Leaders = nodeLeadership{leaders, "one"} })
 				defer m.stop()
-				other := startManager(t, b, "two", func(c *queries.ManagerConfig) { c.Leaders = nodeLeadership{leaders, "two"} })
+				other := startManager(t, b, "two", func(c *manage.ManagerConfig) { c.Leaders = nodeLeadership{leaders, "two"} })
 				defer other.stop()
 				if tt.writer != "" {
 					m.create(tt.writer)

@@ -10,7 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/queries/querytest"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 )
 
 // TestOpenWindows: the rows are those that the windows later emit if no records are added, and the call changes

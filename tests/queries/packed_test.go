@@ -9,9 +9,9 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/queries"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest"
-	"leat/queries/results/output"
 )
 
 const basketSchema = `{"type":"record","name":"Basket","fields":[{"name":"items","type":{"type":"array","items":
@@ -50,7 +50,7 @@ func TestPackedArrays(t *testing.T) {
 		id := registry.Put("in-value", "AVRO", basketSchema)
 		empty, full := `{"items":[]}`, `{"items":[`+first+`, `+second+`]}`
 		b := querytest.Bus(t, []string{querytest.Avro(t, id, basketSchema, empty), querytest.Avro(t, id, basketSchema, full)})
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 		defer m.stop()
 		m.fill("json", empty, full)
 		for _, topic := range []string{"in", "json"} {

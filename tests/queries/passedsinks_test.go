@@ -13,9 +13,9 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/queries"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest"
-	"leat/queries/results/output"
 )
 
 func TestPassedValuesInParquet(t *testing.T) {
@@ -33,7 +33,7 @@ func TestPassedValuesInParquet(t *testing.T) {
 			registry.Put("in-value", "AVRO", avroRecordOf(tripFields))
 			trip, _ := tripRecord()
 			b := querytest.Bus(t, []string{string(trip)})
-			m := l.start(t, b, withCopies(b), func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })
+			m := l.start(t, b, withCopies(b), func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 			defer m.stop()
 			m.create(`{"name":"q",` + c[0] + `,"sink":{"files":"lake","every":"1s"` + c[1] + `}}`)
 			time.Sleep(time.Minute)

@@ -14,9 +14,9 @@ import (
 	"leat/codecs/formatstest"
 	"leat/codecs/protocodec/prototest"
 	"leat/internal/testenv"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 )
 
 // randomSchema has the fields id and f0 to f5.
@@ -31,14 +31,14 @@ type passScene struct {
 	*managed
 	registry       *formatstest.Registry
 	format, schema string
-	options        []func(*queries.ManagerConfig)
+	options        []func(*manage.ManagerConfig)
 }
 
 func newPassScene(t *testing.T, format, schema string) *passScene {
 	s := &passScene{registry: formatstest.New(), format: format, schema: schema}
 	b := querytest.Bus(t, nil)
 	sinks := b.Sinks()
-	s.options = append(s.options, withCopies(b), func(c *queries.ManagerConfig) {
+	s.options = append(s.options, withCopies(b), func(c *manage.ManagerConfig) {
 		c.Formats, c.Sinks = formats.New(s.registry), sinks
 	})
 	s.register("in", schema)
@@ -187,7 +187,7 @@ func TestPassedRecordsSurviveJoins(t *testing.T) {
 	for _, spills := range []bool{false, true} {
 		withRandomSchemas(t, testenv.Count(1, 8), func(s *passScene, sample randomSchema, records [][]byte) {
 			if spills {
-				s.options = append(s.options, func(c *queries.ManagerConfig) { c.Options.KeyedMemory = 1 })
+				s.options = append(s.options, func(c *manage.ManagerConfig) { c.Options.KeyedMemory = 1 })
 				s.restart("cramped")
 			}
 			if err := s.bus.CreateTopic("ids", 1); err != nil {

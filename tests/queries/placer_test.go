@@ -16,25 +16,25 @@ import (
 	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/change"
-	"leat/queries/engine/supervisor"
+	"leat/queries/manage"
+	"leat/queries/manage/change"
+	"leat/queries/node/supervisor"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
-	"leat/queries/results/output"
+	"leat/queries/querytest/fetchtest"
 	"leat/queries/spec"
 )
 
 // startPair starts the managers of fakebus.TwoNodes. They stop with the test.
-func startPair(t *testing.T, b *fakebus.Bus, options ...func(*queries.ManagerConfig)) (one, two *managed) {
+func startPair(t *testing.T, b *fakebus.Bus, options ...func(*manage.ManagerConfig)) (one, two *managed) {
 	var both [2]*managed
 	nodes := &fakebus.TwoNodes{Wake: map[string]func(string, time.Duration) bool{
 		"one": func(id string, watch time.Duration) bool { return both[0].WakeJob(id, watch) },
 		"two": func(id string, watch time.Duration) bool { return both[1].WakeJob(id, watch) },
 	}}
 	for i, name := range []string{"one", "two"} {
-		asNode := func(c *queries.ManagerConfig) {
+		asNode := func(c *manage.ManagerConfig) {
 			c.Docs, c.Leaders, c.Nodes, c.NodeName = fakebus.BothShards{Bus: b}, fakebus.NodeLeaders(name), nodes, name
 		}
 		both[i] = startManager(t, b, name, slices.Insert(slices.Clone(options), 0, asNode)...)
@@ -71,7 +71,7 @@ func TestQueriesArePlacedByLoad(t *testing.T) {
 		for i := range 2000 {
 			querytest.Append(t, b, 0, fmt.Sprintf(`{"t":1,"k":"key %d"}`, i))
 		}
-		one, two := startPair(t, b, func(c *queries.ManagerConfig) { c.StateBytes = 8 << 20 })
+		one, two := startPair(t, b, func(c *manage.ManagerConfig) { c.StateBytes = 8 << 20 })
 		one.create(renamed(liveSpec, "large"))
 		one.wantNode("large", "one")
 		for _, name := range []string{"a", "b", "c"} { // the state of the first query is larger than all of these together
@@ -102,7 +102,7 @@ func TestRebuildMovesAQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a","v":9}`, `{"t":12,"k":"a"}`, `{"t":21,"k":"a"}`})
 		sinks := b.Sinks()
-		one, two := startPair(t, b, func(c *queries.ManagerConfig) { c.Sinks = sinks })
+		one, two := startPair(t, b, func(c *manage.ManagerConfig) { c.Sinks = sinks })
 		one.on("one", one.Create, withSink(liveSpec))
 		one.on("two", one.Rebuild, withSink(rebuiltSpec))
 		one.wantNode("q", "two")
@@ -153,7 +153,7 @@ func TestEachNodeTrimsItsOwnVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"a":1}`})
 		nodes := []string{"one", "two"}
-		one, _ := startPair(t, b, func(c *queries.ManagerConfig) {
+		one, _ := startPair(t, b, func(c *manage.ManagerConfig) {
 			c.Storage, c.Results.TTLMs = ledStorage{b.Storage(nil), b, fakebus.NodeLeaders(nodes[0])}, 60_000
 			nodes = nodes[1:]
 		})
@@ -222,7 +222,7 @@ func TestRefusedRowsFollowAMovedQuery(t *testing.T) {
 func TestRebuildStaysBesideRelease05(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		one, _ := startPair(t, querytest.Bus(t, nil), func(c *queries.ManagerConfig) {
+		one, _ := startPair(t, querytest.Bus(t, nil), func(c *manage.ManagerConfig) {
 			c.Version = querytest.AtVersion(feature.V05)
 		})
 		one.on("one", one.Create, liveSpec)
@@ -235,7 +235,7 @@ func TestRebuildStaysBesideRelease05(t *testing.T) {
 }
 
 // swappedNodes is a cluster in which each node stands in for the other one.
-type swappedNodes struct{ queries.Nodes }
+type swappedNodes struct{ manage.Nodes }
 
 func (n swappedNodes) UsualLeaderName(shard uint64) string {
 	return map[string]string{"one": "two", "two": "one"}[n.LeaderName(shard)]
@@ -247,7 +247,7 @@ func TestRebuildOnAStandIn(t *testing.T) {
 	t.Parallel()
 	for version, presentLeader := range map[feature.Version]string{feature.Latest: "two", feature.V05: "one"} {
 		synctest.Test(t, func(t *testing.T) {
-			one, _ := startPair(t, querytest.Bus(t, nil), func(c *queries.ManagerConfig) {
+			one, _ := startPair(t, querytest.Bus(t, nil), func(c *manage.ManagerConfig) {
 				c.Version, c.Nodes = querytest.AtVersion(version), swappedNodes{c.Nodes}
 			})
 			one.on("two", one.Create, liveSpec)

@@ -9,11 +9,11 @@ import (
 
 	"leat/internal/feature"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/catalogue"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/source/store"
 	"leat/queries/sql"
+	"leat/queries/stored/catalogue"
 )
 
 // planner05 is the version of the SQL planner in release 0.5.
@@ -45,7 +45,7 @@ func withViewOfPlanner(t *testing.T, version int, statement string, test func(*s
 	synctest.Test(t, func(t *testing.T) {
 		s := newSourceScene(t, idKey, idColumn, integerV)
 		s.commit(`1={"id":1,"v":2}`, `2={"id":2,"v":4}`, `3={"id":3,"v":9}`)
-		s.restartManager(func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V05) })
+		s.restartManager(func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V05) })
 		s.create(sqlSpec("q", statement))
 		s.wantPlanner("beside release 0.5", planner05)
 		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = version }) // the versions before the rule agree
@@ -54,11 +54,11 @@ func withViewOfPlanner(t *testing.T, version int, statement string, test func(*s
 }
 
 // restartManager replaces the manager by a new one with the same configuration, which plans all queries again.
-func (s *sourceScene) restartManager(change func(*queries.ManagerConfig)) {
+func (s *sourceScene) restartManager(change func(*manage.ManagerConfig)) {
 	settle()
 	before := s.config
 	s.stop()
-	s.managed = startManager(s.t, s.bus, before.Owner+"+", func(c *queries.ManagerConfig) {
+	s.managed = startManager(s.t, s.bus, before.Owner+"+", func(c *manage.ManagerConfig) {
 		c.Spaces, c.SourceProgress = before.Spaces, before.SourceProgress
 		change(c)
 	})
@@ -73,7 +73,7 @@ func (s *sourceScene) rewriteEntry(change func(*catalogue.Entry)) {
 	s.check(s.catalogue.Change(s.t.Context(), func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		return false, catalogue.Put(t, e)
 	}))
-	s.restartManager(func(*queries.ManagerConfig) {})
+	s.restartManager(func(*manage.ManagerConfig) {})
 }
 
 func (s *sourceScene) wantPlanner(when string, want int) {

@@ -9,9 +9,9 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 )
 
 // TestFilterFirstChangesNothing compares queries whose filter runs in the decoder with variants that also test the
@@ -30,7 +30,7 @@ func TestFilterFirstChangesNothing(t *testing.T) {
 		}
 		records = append(records, records[0][:len(records[0])-1], querytest.Avro(t, current, numbers, `{"n":null,"tags":[]}`),
 			querytest.Avro(t, old, texts, `{"n":"the filter fails","tags":["x"]}`), records[39])
-		m := startManager(t, querytest.Bus(t, records), "one", func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })
+		m := startManager(t, querytest.Bus(t, records), "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 		defer m.stop()
 
 		var outputs [2][]string

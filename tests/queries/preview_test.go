@@ -16,21 +16,21 @@ import (
 	"leat/connectors"
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/preview"
+	"leat/queries/manage"
+	"leat/queries/manage/preview"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
 )
 
 // maxPreviewFailures is how many late rows a preview returns, and how many dead letters.
 const maxPreviewFailures = 20
 
-func previewManager(b *fakebus.Bus) *queries.Manager {
+func previewManager(b *fakebus.Bus) *manage.Manager {
 	known := formats.New(formatstest.New())
-	return queries.NewManager(queries.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one", Formats: known})
+	return manage.NewManager(manage.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one", Formats: known})
 }
 
 // TestPreview: a preview gives the rows of a bounded run over the last records, and stores nothing.
@@ -176,7 +176,7 @@ func TestPreviewLooksUp(t *testing.T) {
 	airports := &fakebus.Values{}
 	airports.Put("airports", "JFK", `{"name":"Kennedy"}`)
 	spec := []byte(`{"name":"q","source":{"topic":"in"},"lookup":{"kv":"airports","key":"o","as":"a","type":"left"},"select":{"n":"a.name"}}`)
-	m := queries.NewManager(queries.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Values: airports, Clock: querytest.Clock{}, Owner: "one"})
+	m := manage.NewManager(manage.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Values: airports, Clock: querytest.Clock{}, Owner: "one"})
 	p, err := m.Preview(t.Context(), spec, 10, 10)
 	if err != nil {
 		t.Fatal(err)

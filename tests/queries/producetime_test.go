@@ -4,8 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries/catalogue"
 	"leat/queries/querytest"
+	"leat/queries/stored/catalogue"
 )
 
 // TestProduceTimeByRelease: the bare name keeps the meaning that it had in the release that stored the spec. The

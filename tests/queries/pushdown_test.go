@@ -13,10 +13,10 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 	"leat/queries/results/view"
+	"leat/queries/stored/catalogue"
 )
 
 // joinOfThree returns a query over the tables a, b and c. first and second are further fields of its two joins.

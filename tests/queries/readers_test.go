@@ -13,8 +13,8 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/authz"
+	"leat/queries/manage"
+	"leat/queries/manage/authz"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
@@ -84,7 +84,7 @@ func TestQueryWithReadersIsNotDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)
 		docs := &overlapping{Bus: b}
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Docs = docs })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Docs = docs })
 		m.create(named("w", timedIn))
 		m.create(named("a", fromW))
 		m.create(named("b", perRange))
@@ -246,7 +246,7 @@ func TestReaderWaitsForItsWriter(t *testing.T) {
 		_ = b.CreateTopic("lines", 1)
 		_ = b.Append("lines", 0, []byte(`{"id":1}`))
 		slow := &slowReads{Bus: b, topic: "lines", goOn: make(chan struct{})}
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Topics = slow })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Topics = slow })
 		m.create(named("w", `"source":{"topic":"lines"}`))
 		m.create(named("middle", fromW+`,"group_by":["id"],"aggregate":{"n":"count()"},"emit":"changes","max_state_bytes":1000000`))
 		m.create(named("q", `"join":{"type":"anti","left":{"topic":"in","table":{"key":"id"}},"right":{"query":"middle"},`+

@@ -13,11 +13,11 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/operators"
-	"leat/queries"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
-	"leat/queries/results/output"
+	"leat/queries/querytest/fetchtest"
 	"leat/queries/results/view"
 )
 
@@ -336,7 +336,7 @@ func TestReaderStopsATrim(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := querytest.Bus(t, []string{`{"id":1}`})
 			slow := &slowTrims{Bus: b, goOn: make(chan struct{})}
-			m := startManager(t, b, "one", withRetention(b, bus.Retention{}, nil), func(c *queries.ManagerConfig) { c.Docs = slow })
+			m := startManager(t, b, "one", withRetention(b, bus.Retention{}, nil), func(c *manage.ManagerConfig) { c.Docs = slow })
 			m.create(named("w", writer+`,"results":{"ttl":"5s"}`))
 			b.SetTime(60_000)
 			settle()
@@ -421,7 +421,7 @@ func TestResultsCarryTheWatermark(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":30}`}, []string{`{"t":20}`})
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Sinks = b.Sinks() })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Sinks = b.Sinks() })
 		m.create(named("w", timedIn))
 		m.create(named("q", fromW+`,"sink":{"topic":"out"}`))
 		settle()

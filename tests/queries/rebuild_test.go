@@ -16,13 +16,13 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
-	"leat/queries/results/output"
+	"leat/queries/querytest/fetchtest"
+	"leat/queries/stored/checkpoint"
 )
 
 // rebuiltSpec counts only some of the rows that liveSpec counts, in longer windows.
@@ -108,7 +108,7 @@ func TestRebuildWaitsForReleasedRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys = 3000
 		b := querytest.Bus(t, nil)
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Options.EpochBytes = 10_000 })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Options.EpochBytes = 10_000 })
 		defer m.stop()
 		m.create(liveSpec)
 		appendKeys(t, b, 0, keys)
@@ -235,7 +235,7 @@ func interruptRebuild(t *testing.T, n int, outcome fakebus.Outcome) (reached boo
 	querytest.Append(t, b, 0, `{"t":3,"k":"a","v":9}`, `{"t":12,"k":"a"}`, `{"t":21,"k":"a"}`)
 	sinks := b.Sinks()
 	on := func(name string) *managed {
-		return startManager(t, b, name, func(c *queries.ManagerConfig) { c.Leaders, c.Sinks = nodeLeadership{leaders, name}, sinks })
+		return startManager(t, b, name, func(c *manage.ManagerConfig) { c.Leaders, c.Sinks = nodeLeadership{leaders, name}, sinks })
 	}
 	one, two := on("one"), on("two")
 	one.create(withSink(liveSpec))

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"leat/internal/howto"
-	"leat/queries"
-	"leat/queries/change"
+	"leat/queries/manage"
+	"leat/queries/manage/change"
 	"leat/queries/spec"
 )
 
@@ -32,7 +32,7 @@ func TestRebuildsSayWhatTheyLose(t *testing.T) {
 			t.Run(name+"/"+call, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s := newSourceScene(t, idKey, idColumn)
-					s.restartManager(func(c *queries.ManagerConfig) { c.Sinks = s.bus.Sinks() })
+					s.restartManager(func(c *manage.ManagerConfig) { c.Sinks = s.bus.Sinks() })
 					s.fill("sales", `{"v":10}`, `{"v":20}`)
 					s.fill("other", `{"v":10}`, `{"v":20}`)
 					s.create(named("q", c.members))

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries/change"
+	"leat/queries/manage/change"
 	"leat/queries/querytest"
 )
 

@@ -14,10 +14,10 @@ import (
 	"leat/internal/feature"
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 	"leat/queries/results/view"
 )
 
@@ -51,7 +51,7 @@ func withKeys(t *testing.T, name string, test func(*testing.T, *keyScene)) {
 
 func (s *keyScene) start(t *testing.T) {
 	upgraded := !s.beside06
-	s.managed = startManager(t, s.log, "one", func(c *queries.ManagerConfig) {
+	s.managed = startManager(t, s.log, "one", func(c *manage.ManagerConfig) {
 		c.Formats, c.Sinks = formats.New(s.registry), s.log.Sinks()
 		c.Version = querytest.UpgradeFrom(feature.V06, func() bool { return upgraded })
 	})
@@ -358,7 +358,7 @@ func TestTextOfBinaryKeys(t *testing.T) {
 					t.Errorf("stored by release 0.6 is %t, and the key is in %q", stored06, text)
 				}
 			}
-			s.managed = l.start(t, s.log, func(c *queries.ManagerConfig) {
+			s.managed = l.start(t, s.log, func(c *manage.ManagerConfig) {
 				c.Version = querytest.UpgradeFrom(feature.V06, func() bool { return !stored06 })
 			})
 			spec := toFiles(`,"table":true},"select":{"v":"v"}`, `,"every":"1s"`)

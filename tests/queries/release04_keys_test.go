@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 
 	"leat/internal/howto"
-	"leat/queries/catalogue"
 	"leat/queries/querytest"
+	"leat/queries/stored/catalogue"
 )
 
 // TestRebuildCorrectsFalseKey: a stored query keeps the key of release 0.4 until it is rebuilt with the same spec.

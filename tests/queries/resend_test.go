@@ -11,11 +11,11 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/catalogue"
-	"leat/queries/change"
+	"leat/queries/manage"
+	"leat/queries/manage/change"
 	"leat/queries/querytest"
 	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
 )
 
 // storeSpec puts a query "q" into the catalogue without checks, as an older release may have stored it.
@@ -53,7 +53,7 @@ func TestResendIsNeverRefused(t *testing.T) {
 				if err := b.CreateTopic("typed", 1); err != nil {
 					t.Fatal(err)
 				}
-				m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })
+				m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 				m.stop()
 				m.storeSpec(catalogue.Release02, `{"name":"q",`+members+`}`)
 				checkResend(t, m, members, reason)

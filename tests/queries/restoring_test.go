@@ -11,10 +11,10 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
 )
 
 // slowStateBus is a bus on which the state logs can be slow to read. Like a real log, it records when a checkpoint was
@@ -62,7 +62,7 @@ func TestRestoringIsNotStalled(t *testing.T) {
 			leaders := &leadership{changed: make(chan struct{})}
 			var nodes []*managed
 			for _, node := range []string{"one", "two"} {
-				m := startManager(t, b.Bus, node, func(c *queries.ManagerConfig) {
+				m := startManager(t, b.Bus, node, func(c *manage.ManagerConfig) {
 					c.Topics, c.Docs, c.Leaders = b, b, nodeLeadership{leaders, node}
 				})
 				defer m.stop()

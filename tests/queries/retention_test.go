@@ -11,18 +11,18 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
-	"leat/queries/results/output"
+	"leat/queries/querytest/fetchtest"
+	"leat/queries/stored/checkpoint"
 )
 
 // withRetention makes a manager enforce retention. short is the number of bytes that the disk lacks.
-func withRetention(b *fakebus.Bus, results bus.Retention, short func() int64) func(*queries.ManagerConfig) {
-	return func(c *queries.ManagerConfig) { c.Storage, c.Results = b.Storage(short), results }
+func withRetention(b *fakebus.Bus, results bus.Retention, short func() int64) func(*manage.ManagerConfig) {
+	return func(c *manage.ManagerConfig) { c.Storage, c.Results = b.Storage(short), results }
 }
 
 // feed appends records to the source, one batch a second, and has them processed.
@@ -103,7 +103,7 @@ func TestSinksLoseNoTrimmedRow(t *testing.T) {
 			}
 			return fakebus.Pass
 		})
-		own := func(c *queries.ManagerConfig) { c.Sinks = sinks }
+		own := func(c *manage.ManagerConfig) { c.Sinks = sinks }
 		bound := withRetention(b, bus.Retention{MaxBytes: 1}, nil)
 		m := startManager(t, b, "one", own, bound)
 		m.create(`{"name":"q","source":{"topic":"in"},"sink":{"topic":"out"}}`)
@@ -144,7 +144,7 @@ func TestResultsAreTrimmedWhenTheDiskIsFull(t *testing.T) {
 		b := querytest.Bus(t, []string{})
 		var short atomic.Int64
 		sinks := b.Sinks()
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Sinks = sinks }, withRetention(b, bus.Retention{}, short.Load))
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Sinks = sinks }, withRetention(b, bus.Retention{}, short.Load))
 		text := strings.Repeat("x", 30_000)
 		record := func(i int) string { return fmt.Sprintf(`{"t":%d,"k":"%d","text":%q}`, i, i%3, text) }
 		m.create(`{"name":"old","source":{"topic":"in","until":"end"},"sink":{"topic":"o1"}}`)

@@ -8,10 +8,10 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/results/view"
+	"leat/queries/stored/catalogue"
 )
 
 // kept describes the results of a query that a node still has.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries"
 	"leat/queries/engine"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -144,7 +144,7 @@ func TestRunningGroupsDoNotWait(t *testing.T) {
 			rows = append(rows, fmt.Sprintf(`{"t":%d,"k":"key-%d"}`, i, i))
 		}
 		b := querytest.Bus(t, rows, nil)
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Options = engine.Options{BatchRows: 1, LeadBytes: 1} })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Options = engine.Options{BatchRows: 1, LeadBytes: 1} })
 		m.create(runningSpec + `"max_state_bytes":1000000}`)
 		if s := m.status("q"); s.Rows.Used != 100 || s.Partitions[0].Lag != 0 {
 			t.Errorf("status %+v", s)

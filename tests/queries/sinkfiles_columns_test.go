@@ -14,9 +14,9 @@ import (
 
 	"leat/codecs/compression"
 	"leat/log/bus"
-	"leat/queries/preview"
+	"leat/queries/manage/preview"
+	"leat/queries/output"
 	"leat/queries/querytest"
-	"leat/queries/results/output"
 	"leat/queries/sink"
 )
 

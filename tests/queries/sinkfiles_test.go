@@ -21,7 +21,7 @@ import (
 	"leat/internal/memory"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -31,14 +31,14 @@ type lake string
 
 func newLake(t *testing.T) lake { return lake(filepath.Join(t.TempDir(), "lake")) }
 
-func (l lake) start(t *testing.T, b *fakebus.Bus, options ...func(*queries.ManagerConfig)) *managed {
+func (l lake) start(t *testing.T, b *fakebus.Bus, options ...func(*manage.ManagerConfig)) *managed {
 	t.Helper()
 	places, err := files.ParsePlaces("lake="+string(l), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	b.SetTime(time.Now().UnixMilli())
-	return startManager(t, b, "one", append(options, func(c *queries.ManagerConfig) { c.SinkKinds = connectors.Outside{Files: places}.SinkKinds() })...)
+	return startManager(t, b, "one", append(options, func(c *manage.ManagerConfig) { c.SinkKinds = connectors.Outside{Files: places}.SinkKinds() })...)
 }
 
 // names returns the names of all files, also those beside the place.
@@ -140,7 +140,7 @@ func TestFilesAreSmallerWhileMemoryIsShort(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l, node := newLake(t), memory.NewBudget(256<<20)
 			node.Pool(memory.Keys).Add(keyBytes)
-			m := l.start(t, querytest.Bus(t, rows), func(c *queries.ManagerConfig) { c.Memory = node })
+			m := l.start(t, querytest.Bus(t, rows), func(c *manage.ManagerConfig) { c.Memory = node })
 			m.create(toFiles(`}`, `,"every":"1m"`))
 			time.Sleep(2 * time.Minute)
 			m.stop()
@@ -462,7 +462,7 @@ func TestPlaceInHomeDirectory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.SinkKinds = connectors.Outside{Files: places}.SinkKinds() })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.SinkKinds = connectors.Outside{Files: places}.SinkKinds() })
 		m.create(toFiles(`,"until":"end"}`, ""))
 		defer m.stop()
 		time.Sleep(10 * time.Minute)

@@ -10,7 +10,7 @@ import (
 	"leat/codecs/formatstest"
 	"leat/connectors"
 	"leat/internal/fault"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 )
@@ -71,7 +71,7 @@ func TestSinkFormatManaged(t *testing.T) {
 		first := registry.Put("out-value", "AVRO", outAvro)
 		b := querytest.Bus(t, []string{`{"k":"a","w":1}`, `{"k":"b","w":"x"}`})
 		sinks := b.Sinks()
-		options := func(c *queries.ManagerConfig) { c.Formats, c.Sinks = formats.New(registry), sinks }
+		options := func(c *manage.ManagerConfig) { c.Formats, c.Sinks = formats.New(registry), sinks }
 		m := startManager(t, b, "one", options)
 		m.create(`{"name":"q","source":{"topic":"in"},"select":{"k":"k","w":"w"},"sink":{"topic":"out","format":"avro"}}`)
 		registry.Put("out-value", "AVRO", strings.Replace(outAvro, `"int"`, `"long"`, 1))

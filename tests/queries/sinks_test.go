@@ -9,14 +9,14 @@ import (
 	"testing/synctest"
 
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
 
 func sinkManager(t *testing.T, b *fakebus.Bus, sinks *fakebus.Sinks, owner string) *managed {
 	t.Helper()
-	return startManager(t, b, owner, func(c *queries.ManagerConfig) { c.Sinks = sinks })
+	return startManager(t, b, owner, func(c *manage.ManagerConfig) { c.Sinks = sinks })
 }
 
 // TestSinksOfAGroupedQuery: results are partitioned by key, and late rows and dead letters by their input partition.
@@ -165,7 +165,7 @@ func TestSinkPanics(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Sinks = brokenSinks{b.Sinks()} })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Sinks = brokenSinks{b.Sinks()} })
 		m.create(liveSpec[:len(liveSpec)-1] + `,"sink":{"topic":"out","key":"k"}}`)
 		if s := m.status("q"); s.State != stateFailed || !strings.Contains(s.Error, "broken") {
 			t.Errorf("it is %s: %s", s.State, s.Error)

@@ -11,7 +11,7 @@ import (
 	"leat/codecs/formatstest"
 	"leat/connectors"
 	"leat/internal/fault"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -195,7 +195,7 @@ func TestSinkSchemaManaged(t *testing.T) {
 		registry := formatstest.New()
 		b := querytest.Bus(t, []string{`{"k":"a","w":1}`, `{"k":"b"}`})
 		sinks := b.Sinks()
-		options := func(c *queries.ManagerConfig) { c.Formats, c.Sinks = formats.New(registry), sinks }
+		options := func(c *manage.ManagerConfig) { c.Formats, c.Sinks = formats.New(registry), sinks }
 		m := startManager(t, b, "one", options)
 		spec := `{"name":"q","source":{"topic":"in"},"select":{"the key":"string(k)","w":"int(w)"},"sink":{"topic":"out","format":"protobuf","key":"[\"the key\"]"}}`
 		if _, err := m.Validate(t.Context(), []byte(spec)); err != nil {

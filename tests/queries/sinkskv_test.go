@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/engine/supervisor"
+	"leat/queries/manage"
+	"leat/queries/node/supervisor"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/sink"
@@ -15,7 +15,7 @@ import (
 
 func kvManager(t *testing.T, b *fakebus.Bus, spaces *fakebus.Spaces, owner string) *managed {
 	t.Helper()
-	return startManager(t, b, owner, func(c *queries.ManagerConfig) { c.Spaces = spaces })
+	return startManager(t, b, owner, func(c *manage.ManagerConfig) { c.Spaces = spaces })
 }
 
 // TestKVSinkOfAQuery checks the keys, the skipped rows, and what remains after the query is deleted.

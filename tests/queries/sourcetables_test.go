@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries"
-	"leat/queries/engine/localstore"
+	"leat/queries/manage"
+	"leat/queries/node/localstore"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 	"leat/queries/source/store"
@@ -30,7 +30,7 @@ func (s *sourceScene) check(err error) {
 
 func newSourceScene(t *testing.T, key []string, columns ...store.Column) *sourceScene {
 	b := fakebus.New()
-	s := &sourceScene{managed: startManager(t, b, "one", func(c *queries.ManagerConfig) {
+	s := &sourceScene{managed: startManager(t, b, "one", func(c *manage.ManagerConfig) {
 		c.Spaces = &fakebus.Spaces{}
 		c.SourceProgress = func(name string) (source.Progress, error) { // the source is up to date
 			cut, err := store.LoadCut(b, fakebus.DataShard, name)

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 )
 
 // TestOpenWindowsOfSpilledState: each group appears once, whether it is on disk or has been loaded again, in every emit
@@ -19,7 +19,7 @@ func TestOpenWindowsOfSpilledState(t *testing.T) {
 		for _, emit := range []string{``, `,"emit":"changes"`, `,"emit":"changes","having":"n > 0"`} {
 			synctest.Test(t, func(t *testing.T) {
 				b := querytest.Bus(t, nil)
-				m := startManager(t, b, "one", withCopies(b), func(c *queries.ManagerConfig) { c.Options.KeyedMemory = 20_000 })
+				m := startManager(t, b, "one", withCopies(b), func(c *manage.ManagerConfig) { c.Options.KeyedMemory = 20_000 })
 				defer m.stop()
 				m.create(countsByKey + `"window":` + window + emit + `}`)
 				appendKeys(t, b, 0, keys)
@@ -47,7 +47,7 @@ func TestSpilledChangesAfterAnEdit(t *testing.T) {
 	for _, window := range []string{`{"tumbling":"1h"}`, `{"session":"1h"}`} {
 		synctest.Test(t, func(t *testing.T) {
 			b := querytest.Bus(t, nil)
-			copies, cramped := withCopies(b), func(c *queries.ManagerConfig) { c.Options.KeyedMemory = 1 }
+			copies, cramped := withCopies(b), func(c *manage.ManagerConfig) { c.Options.KeyedMemory = 1 }
 			m := startManager(t, b, "one", copies, cramped)
 			defer func() { m.stop() }()
 			text := countsByKey + `"window":` + window + `,"emit":"changes","select":{"k":"k","n":"n"}}`

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"leat/queries"
+	"leat/queries/manage"
 )
 
 // TestViewsWarnOfRoundedNumbers: a view that has inferred double precision warns of longer numbers until it is rebuilt.
@@ -37,7 +37,7 @@ func checkRoundedNumber(t *testing.T, long string) {
 		wantWarnings("other")
 
 		s.stop() // the next node finds a view like one of release 0.5, whose number is not new
-		s.managed = startManager(t, s.bus, "two", func(c *queries.ManagerConfig) { c.Sinks = s.bus.Sinks() })
+		s.managed = startManager(t, s.bus, "two", func(c *manage.ManagerConfig) { c.Sinks = s.bus.Sinks() })
 		wantWarnings("q", rounds)
 		s.check(s.send(s.Rebuild, text))
 		wantWarnings("q")

@@ -15,14 +15,14 @@ import (
 	"leat/connectors"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries"
-	"leat/queries/authz"
-	"leat/queries/change"
+	"leat/queries/manage"
+	"leat/queries/manage/authz"
+	"leat/queries/manage/change"
 	"leat/queries/querytest"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 	"leat/queries/source/store"
 	"leat/queries/spec"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqltype"
 )
 
@@ -32,11 +32,11 @@ func sqlSpec(name, statement string, members ...string) string {
 }
 
 // withOrders runs a test with a manager and the topic orders.
-func withOrders(t *testing.T, test func(*testing.T, *sourceScene), options ...func(*queries.ManagerConfig)) {
+func withOrders(t *testing.T, test func(*testing.T, *sourceScene), options ...func(*manage.ManagerConfig)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)
-		options = append(options, func(c *queries.ManagerConfig) { c.Sinks = b.Sinks() })
+		options = append(options, func(c *manage.ManagerConfig) { c.Sinks = b.Sinks() })
 		s := &sourceScene{managed: startManager(t, b, "one", options...)}
 		defer func() { s.stop() }()
 		s.fill("orders", `{"id":1,"k":"a","v":20,"t":1000}`, `{"id":2,"k":"a","v":5,"t":2000}`, `{"id":3,"k":"b","v":1,"t":3000}`)
@@ -174,7 +174,7 @@ func TestKindsOfTables(t *testing.T) {
 			s.wantWarnings("q")
 			s.must(s.Delete)
 		}
-	}, func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })
+	}, func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 }
 
 // TestSQLFollowsAMigration: a change of a type that only SQL distinguishes reaches the query and its readers.

@@ -9,13 +9,13 @@ import (
 
 	"leat/internal/feature"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/catalogue"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
+	"leat/queries/manage"
 	"leat/queries/querytest"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
+	"leat/queries/stored/catalogue"
 )
 
 // These entries were written by release 0.5, apart from "id" and "shard". Only the plan of w depends on the unit.
@@ -71,7 +71,7 @@ func TestViewOf05KeepsItsPlanUntilItIsRebuilt(t *testing.T) {
 		edited := strings.Replace(string(old.Spec), "select", "SELECT", 1)
 		s.check(s.send(s.Edit, edited))
 		s.stop()
-		s.managed = startManager(t, s.bus, "two", func(c *queries.ManagerConfig) { c.Sinks = s.bus.Sinks() })
+		s.managed = startManager(t, s.bus, "two", func(c *manage.ManagerConfig) { c.Sinks = s.bus.Sinks() })
 		s.produce("t", `{"ts":946000930}`)
 		s.wantWarnings("w", outdatedPlan, "never close")
 		s.wantTable("w", `{"window_start":945960000,"n":3}`)
@@ -100,7 +100,7 @@ func TestNewViewsBeside05HaveItsPlanner(t *testing.T) {
 		if planner := s.stored("after").SQL.Planner; planner != sql.PlannerVersion {
 			t.Errorf("planner %d", planner)
 		}
-	}, func(c *queries.ManagerConfig) { c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load) })
+	}, func(c *manage.ManagerConfig) { c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load) })
 }
 
 // forgetUnits removes the time units from a query's descriptions of its writers, because release 0.5 did not store
@@ -146,5 +146,5 @@ func TestReadersOf05KnowTheUnitsOfTheirWriters(t *testing.T) {
 			s.wantWarnings(name)
 			s.wantTable(name, `{"window_start":946000800,"n":1}`)
 		}
-	}, func(c *queries.ManagerConfig) { c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load) })
+	}, func(c *manage.ManagerConfig) { c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load) })
 }

@@ -10,7 +10,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 	"leat/queries/source/store"
@@ -38,7 +38,7 @@ func newStaleScene(t *testing.T) *staleScene {
 	s.describe(store.Copying, "")
 	leaders := &leadership{changed: make(chan struct{})}
 	for _, node := range []string{"one", "two"} {
-		m := startManager(t, s.bus, node, func(c *queries.ManagerConfig) {
+		m := startManager(t, s.bus, node, func(c *manage.ManagerConfig) {
 			c.Leaders, c.SourceProgress = nodeLeadership{leaders, node}, s.sourceProgress
 		})
 		t.Cleanup(func() { m.stop() })

@@ -12,7 +12,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/feature"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 )
 
@@ -46,7 +46,7 @@ func TestPairsNeedNoWatermark(t *testing.T) {
 		m.create(named("q", pairedKeys+emitChanges))
 		wantJoins(t, m, `[{"step":"join","unmatched_left":2,"unmatched_right":1}]`)
 		m.stop()
-		m = startManager(t, b, "two", func(c *queries.ManagerConfig) { c.Options.LeadBytes = 1 })
+		m = startManager(t, b, "two", func(c *manage.ManagerConfig) { c.Options.LeadBytes = 1 })
 		defer m.stop()
 		querytest.Append(t, b, 0, `{"t":2,"k":"a","r":1}`)
 		m.wantResults(`{"k":"a"}`)
@@ -111,7 +111,7 @@ func TestEditOfPairs(t *testing.T) {
 
 func managerBeside06(t *testing.T, records ...string) (m *managed, upgraded *atomic.Bool) {
 	upgraded = new(atomic.Bool)
-	return startManager(t, querytest.Bus(t, records), "one", func(c *queries.ManagerConfig) {
+	return startManager(t, querytest.Bus(t, records), "one", func(c *manage.ManagerConfig) {
 		c.Version = querytest.UpgradeFrom(feature.V06, upgraded.Load)
 	}), upgraded
 }

@@ -10,9 +10,9 @@ import (
 	"leat/connectors"
 	"leat/connectors/sinks/postgres"
 	"leat/internal/testenv"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 )
 
 // TestTableEqualsTheView runs the cases of TestKeyedSinkEqualsTheView for a Postgres sink, plus cases that are specific
@@ -37,7 +37,7 @@ func TestTableEqualsTheView(t *testing.T) {
 			},
 			write: func(*swept) { database.Query(t, "insert into "+table+" values (99, 0)") },
 		}, func(what string, holds func() bool) { testenv.Eventually(t, what, holds) },
-			func(c *queries.ManagerConfig) { c.SinkKinds = connectors.Outside{Postgres: databases}.SinkKinds() }), table
+			func(c *manage.ManagerConfig) { c.SinkKinds = connectors.Outside{Postgres: databases}.SinkKinds() }), table
 	}
 	for name, run := range sweepCases {
 		t.Run(name, func(t *testing.T) {

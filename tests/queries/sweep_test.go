@@ -14,14 +14,14 @@ import (
 	"leat/connectors"
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
+	"leat/queries/manage/status"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 	"leat/queries/results/view"
-	"leat/queries/status"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // keyedTarget is a kind of keyed sink, with the name "out".
@@ -67,12 +67,12 @@ var topicTarget = keyedTarget{
 type swept struct {
 	*managed
 	to     keyedTarget
-	option func(*queries.ManagerConfig)
+	option func(*manage.ManagerConfig)
 	await  func(what string, holds func() bool)
 	owners int
 }
 
-func startSwept(t *testing.T, to keyedTarget, await func(string, func() bool), option func(*queries.ManagerConfig)) *swept {
+func startSwept(t *testing.T, to keyedTarget, await func(string, func() bool), option func(*manage.ManagerConfig)) *swept {
 	s := &swept{managed: &managed{t: t}, to: to, await: await, option: option}
 	s.start(querytest.Bus(t, nil, nil))
 	t.Cleanup(func() { s.stop() })
@@ -94,14 +94,14 @@ func inBubble(t *testing.T, to keyedTarget, test func(s *swept)) {
 				}
 				time.Sleep(100 * time.Millisecond)
 			}
-		}, func(*queries.ManagerConfig) {}))
+		}, func(*manage.ManagerConfig) {}))
 	})
 }
 
 // start starts another manager.
 func (s *swept) start(b *fakebus.Bus) {
 	s.owners++
-	s.managed = startManager(s.t, b, fmt.Sprint(s.owners), s.option, func(c *queries.ManagerConfig) {
+	s.managed = startManager(s.t, b, fmt.Sprint(s.owners), s.option, func(c *manage.ManagerConfig) {
 		c.Spaces, c.Sinks, c.Storage = &fakebus.Spaces{}, b.Sinks(), b.Storage(nil)
 	})
 }
@@ -257,7 +257,7 @@ var sweepCases = map[string]func(s *swept) int{
 		s.put(7, 70)
 		s.wantView(7, foreignRow)
 		s.stop()
-		idle := queries.NewManager(queries.ManagerConfig{Topics: restored, Docs: restored, SinkKinds: connectors.SinkKinds(), Spaces: &fakebus.Spaces{}, Clock: querytest.BubbleClock{}})
+		idle := manage.NewManager(manage.ManagerConfig{Topics: restored, Docs: restored, SinkKinds: connectors.SinkKinds(), Spaces: &fakebus.Spaces{}, Clock: querytest.BubbleClock{}})
 		s.must(idle.Restart(s.t.Context(), "q"))
 		s.start(restored)
 		return 6
@@ -413,7 +413,7 @@ func TestSweepWaitsForTheNewRun(t *testing.T) {
 			t.Parallel()
 			inBubble(t, topicTarget, func(s *swept) {
 				s.stop()
-				s.option = func(c *queries.ManagerConfig) { c.Options.EpochRows, c.Options.BatchRows = 1, 1 }
+				s.option = func(c *manage.ManagerConfig) { c.Options.EpochRows, c.Options.BatchRows = 1, 1 }
 				s.start(s.bus)
 				s.put(2, 10, 4, 20, 6, 30, 8, 40)
 				s.send(false, members, `"id"`)
@@ -453,7 +453,7 @@ func TestSweepWaitsForTheWriter(t *testing.T) {
 		before := s.to.rows(s)
 		var down atomic.Bool
 		s.stop()
-		s.option = func(c *queries.ManagerConfig) { c.Docs = slowDocs{s.bus, &down} }
+		s.option = func(c *manage.ManagerConfig) { c.Docs = slowDocs{s.bus, &down} }
 		down.Store(true)
 		s.start(s.bus)
 		s.call(s.Restart)

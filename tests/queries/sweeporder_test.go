@@ -10,9 +10,9 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 )
 
 // lateResults is a bus that delays result commits until it is released, and then wakes no sink. A waiting sink thus
@@ -52,7 +52,7 @@ func TestSweepWaitsForTheSink(t *testing.T) {
 		s.put(1, 60, 2, 20)
 		s.stop()
 		late := lateResults{s.bus, make(chan struct{})}
-		s.option = func(c *queries.ManagerConfig) { c.Topics, c.Docs = late, late }
+		s.option = func(c *manage.ManagerConfig) { c.Topics, c.Docs = late, late }
 		s.start(s.bus)
 		var written, early atomic.Bool
 		s.bus.Watch(func(t bus.Txn) {

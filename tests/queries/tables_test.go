@@ -14,7 +14,7 @@ import (
 	"leat/connectors/sinks/webhook"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -132,7 +132,7 @@ func TestJoinedTablesInSinks(t *testing.T) {
 		writeChange(t, b, "b", `{"customer":"1"}`)
 		writeChange(t, b, "c", `{"customer":"2"}`)
 		sinks := b.Sinks()
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) {
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) {
 			c.Spaces, c.Sinks, c.SinkKinds = &fakebus.Spaces{}, sinks, connectors.Outside{Webhooks: allowed}.SinkKinds()
 		})
 		const join = `"join":{"on":[["customer","key()"]],"left":{"topic":"in","table":true},

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 
 	"leat/log/bus"
-	"leat/queries/catalogue"
 	"leat/queries/results/view"
 	"leat/queries/source/store"
+	"leat/queries/stored/catalogue"
 )
 
 // The results in this file are those of Postgres, in the notation of a source.

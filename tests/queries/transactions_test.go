@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
+	"leat/queries/manage"
 	"leat/queries/querytest/fakebus"
 )
 
@@ -31,7 +31,7 @@ func withHeldScene(t *testing.T, test func(*testing.T, heldScene)) {
 		if err := b.CreateTopic("in", 2); err != nil {
 			t.Fatal(err)
 		}
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) {
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) {
 			c.Options.Backlog, c.Options.Workers, c.Sinks = 64, 2, b.Sinks()
 		})
 		defer m.stop()

@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 
 	"leat/internal/feature"
-	"leat/queries"
-	"leat/queries/catalogue"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/source/store"
+	"leat/queries/stored/catalogue"
 )
 
 // describeLevels gives shop.t a citext, and an enum with labels like "low=1 high=2". Without labels, both are text.
@@ -116,7 +116,7 @@ func TestViewsFollowTheirEnums(t *testing.T) {
 					if c.labels != "" && s.stored("w").Revision != passing {
 						s.t.Error("the view that only passes the labels on has been changed")
 					}
-					s.restartManager(func(*queries.ManagerConfig) {})
+					s.restartManager(func(*manage.ManagerConfig) {})
 					s.commit(c.row)
 					s.wantTable("q", fmt.Sprintf(`{"v":%q}`, c.want))
 				})
@@ -153,7 +153,7 @@ func TestViewsOfEarlierPlannersCompareTexts(t *testing.T) {
 	withViewOfPlanner(t, 3, "SELECT id FROM shop.t", func(s *sourceScene) {
 		s.describeLevels("low=1 high=2")
 		s.commit(ticket(1, "low"), ticket(2, "high"), "3=")
-		s.restartManager(func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V05) })
+		s.restartManager(func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V05) })
 		s.check(s.send(s.Rebuild, sqlSpec("q", statement)))
 		s.wantPlanner("beside release 0.5", planner05)
 		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = 3 })
@@ -187,7 +187,7 @@ func TestWarningSaysToRebuildAViewThatIsOlderThanTheType(t *testing.T) {
 func TestWarningSaysThatASinkKeyNeedsText(t *testing.T) {
 	withTickets(t, func(s *sourceScene) {
 		const sink = `,"sink":{"kv":"x","key":"email"}`
-		s.restartManager(func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
+		s.restartManager(func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
 		s.create(named("q", `"sql":"SELECT email, max(level) AS v FROM shop.t GROUP BY 1"`+sink))
 		s.wantWarnings("q", "the sink key that is valid only for text", "the sink key that is valid only for text")
 		s.check(s.send(s.Rebuild, named("q", `"sql":"SELECT lower(email) email, max(level) v FROM shop.t GROUP BY 1"`+sink)))

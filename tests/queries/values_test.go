@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 )
 
@@ -14,7 +14,7 @@ func TestQueryWithoutATopic(t *testing.T) {
 	for _, members := range []string{`"source":{"values":[{"a":1}]}`, `"sql":"SELECT 1 AS a"`} {
 		synctest.Test(t, func(t *testing.T) {
 			b := querytest.Bus(t, nil)
-			m := startManager(t, b, "node", func(c *queries.ManagerConfig) { c.Sinks = b.Sinks() })
+			m := startManager(t, b, "node", func(c *manage.ManagerConfig) { c.Sinks = b.Sinks() })
 			defer m.stop()
 			m.create(`{"name":"q",` + members + `,"sink":{"topic":"in"}}`)
 			m.create(`{"name":"windows","source":{"topic":"in","event_time":"a"},"window":{"tumbling":"1s"},"group_by":["a"]}`)

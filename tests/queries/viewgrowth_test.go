@@ -9,9 +9,9 @@ import (
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest"
-	"leat/queries/results/output"
 )
 
 // TestViewsWithEverNewKeys: for each kind of view whose groups end, an edit with "keep_latest" bounds the view, and
@@ -59,7 +59,7 @@ func TestViewsWithEverNewKeys(t *testing.T) {
 func TestKeepLatestIsRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		m := startManager(t, querytest.Bus(t, []string{`{"id":1,"k":1,"v":1}`}), "one", func(c *queries.ManagerConfig) {
+		m := startManager(t, querytest.Bus(t, []string{`{"id":1,"k":1,"v":1}`}), "one", func(c *manage.ManagerConfig) {
 			c.Version = querytest.AtVersion(feature.V05)
 		})
 		defer m.stop()

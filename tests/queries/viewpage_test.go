@@ -11,12 +11,12 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/catalogue"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 	"leat/queries/results/view"
+	"leat/queries/stored/catalogue"
 )
 
 // inOrder reads all pages of a view.
@@ -132,7 +132,7 @@ func TestViewReadsNewRows(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := &resultsCounter{Bus: querytest.Bus(t, []string{`{"k":"a","v":9}`, `{"k":"b","v":5}`, `{"k":"c","v":7}`})}
-		m := startManager(t, b.Bus, "one", func(c *queries.ManagerConfig) { c.Topics = b })
+		m := startManager(t, b.Bus, "one", func(c *manage.ManagerConfig) { c.Topics = b })
 		m.create(`{"name":"q","source":{"topic":"in"},"group_by":["k"],"aggregate":{"v":"sum(v)"},"emit":"changes","max_state_bytes":1000000}`)
 		synctest.Wait()
 		read := func(by string, want int64) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"leat/queries/results/view"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
 )
 
 // typedValues has values of each type in ascending order, as JSON. For most types, their texts sort differently.

@@ -13,12 +13,12 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/engine"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
+	"leat/queries/manage"
+	"leat/queries/manage/status"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/status"
 )
 
 // faultyBus is a bus on which one method at a time can be made to fail.
@@ -109,7 +109,7 @@ func TestStallIsReported(t *testing.T) {
 				spaces, leaders := &fakebus.Spaces{}, &leadership{changed: make(chan struct{})}
 				var nodes []*managed
 				for _, node := range []string{"one", "two"} {
-					m := startManager(t, b.Bus, node, func(c *queries.ManagerConfig) {
+					m := startManager(t, b.Bus, node, func(c *manage.ManagerConfig) {
 						c.Topics, c.Docs, c.Spaces, c.Leaders = b, b, spaces, nodeLeadership{leaders, node}
 					})
 					defer m.stop()
@@ -156,7 +156,7 @@ func TestListWithoutTheShard(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := &faultyBus{Bus: querytest.Bus(t, []string{`{"t":1}`})}
-		m := startManager(t, b.Bus, "one", func(c *queries.ManagerConfig) { c.Topics, c.Docs = b, b })
+		m := startManager(t, b.Bus, "one", func(c *manage.ManagerConfig) { c.Topics, c.Docs = b, b })
 		defer m.stop()
 		m.create(`{"name":"q","source":{"topic":"in"}}`)
 		synctest.Wait()
@@ -202,7 +202,7 @@ func TestQuietPartition(t *testing.T) {
 					records = append(records, fmt.Sprintf(`{"t":%d,"k":"key %d"}`, 1000*i, i))
 				}
 				b := querytest.Bus(t, records, records[:1])
-				m := startManager(t, b, "one", func(c *queries.ManagerConfig) {
+				m := startManager(t, b, "one", func(c *manage.ManagerConfig) {
 					c.Options, c.StateBytes = engine.Options{BatchRows: 1, LeadBytes: tt.lead}, tt.budget
 				})
 				defer m.stop()

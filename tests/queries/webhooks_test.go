@@ -11,7 +11,7 @@ import (
 
 	"leat/connectors"
 	"leat/connectors/sinks/webhook"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -125,8 +125,8 @@ func TestSecretOfAnOldQuery(t *testing.T) {
 }
 
 // withWebhooks is an option of startManager for sinks to topics and to some webhooks.
-func withWebhooks(b *fakebus.Bus, allowed *webhook.Receivers) func(*queries.ManagerConfig) {
-	return func(c *queries.ManagerConfig) {
+func withWebhooks(b *fakebus.Bus, allowed *webhook.Receivers) func(*manage.ManagerConfig) {
+	return func(c *manage.ManagerConfig) {
 		c.Sinks, c.SinkKinds = b.Sinks(), connectors.Outside{Webhooks: allowed}.SinkKinds()
 	}
 }

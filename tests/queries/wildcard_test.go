@@ -9,7 +9,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 )
 
@@ -117,7 +117,7 @@ func TestWildcardKeepsMicroseconds(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			registry, b := formatstest.New(), querytest.Bus(t, []string{at + "\x02"})
 			registry.Put("in-value", "AVRO", schema)
-			m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Formats, c.Sinks = formats.New(registry), b.Sinks() })
+			m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats, c.Sinks = formats.New(registry), b.Sinks() })
 			defer m.stop()
 			m.fill("out")
 			m.create(named("q", members+`,"sink":{"topic":"out","format":"avro","schema":"in-value"}`))

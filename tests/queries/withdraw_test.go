@@ -9,12 +9,12 @@ import (
 
 	"leat/internal/feature"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
 )
 
 // TestChangesOfSessions: a session that is merged into another one withdraws its row from the view, a namespace and a
@@ -152,7 +152,7 @@ func TestChangesBehindAJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
 		m.create(`{"name":"q","join":{"on":[["k","k"]],"window":{"within":5},"left":{"topic":"in","event_time":"t"},"right":{"topic":"in","event_time":"t"}},
 			"group_by":["left.k"],"aggregate":{"n":"count()"},"max_state_bytes":1000000,"emit":"changes"}`)
 		m.wantResults()

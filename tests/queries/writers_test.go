@@ -8,11 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries"
 	"leat/queries/engine"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 )
 
 const (
@@ -280,7 +280,7 @@ func TestReaderFallsBackToItsOwnWatermark(t *testing.T) {
 	for _, end := range []string{"never", "deletion", "state", "idle_timeout"} {
 		synctest.Test(t, func(t *testing.T) {
 			b := querytest.Bus(t, nil)
-			m := startManager(t, b, "one", func(c *queries.ManagerConfig) {
+			m := startManager(t, b, "one", func(c *manage.ManagerConfig) {
 				c.Sinks = b.Sinks()
 				if end == "state" {
 					c.Options = engine.Options{LeadBytes: 1}

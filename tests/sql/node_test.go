@@ -11,11 +11,11 @@ import (
 	"leat/connectors"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries"
 	"leat/queries/adhoc/statements"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 )
 
 // node is Leat in the process of the test, over a log in memory.
@@ -23,7 +23,7 @@ type node struct {
 	t        *testing.T
 	bus      *fakebus.Bus
 	starts   int
-	manager  *queries.Manager
+	manager  *manage.Manager
 	executor *statements.Executor
 	stop     func()
 	log      testenv.Tail // only errors
@@ -39,7 +39,7 @@ func startNode(t *testing.T) *node {
 func (n *node) start() {
 	n.starts++
 	logger := slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelError}))
-	n.manager = queries.NewManager(queries.ManagerConfig{
+	n.manager = manage.NewManager(manage.ManagerConfig{
 		Topics: n.bus, Docs: n.bus, Sinks: n.bus.Sinks(), Clock: querytest.BubbleClock{},
 		Owner:     fmt.Sprint("start ", n.starts),
 		SinkKinds: connectors.SinkKinds(), Moments: n.bus,

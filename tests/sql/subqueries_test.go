@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"leat/internal/testenv"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 	"leat/queries/sql/sqlstate"
 )
 

@@ -19,7 +19,7 @@ import (
 	"leat/cmd/internal/topiccmd"
 	"leat/codecs/formats"
 	"leat/examples"
-	logs "leat/queries/results/output"
+	logs "leat/queries/output"
 )
 
 // runScenario runs the demonstration against a node and prints it in the requested output format.

@@ -19,7 +19,7 @@ import (
 	"leat/cmd/internal/rows"
 	"leat/codecs"
 	"leat/internal/howto"
-	logs "leat/queries/results/output"
+	logs "leat/queries/output"
 )
 
 // rowRange is the range of rows to print.

@@ -12,7 +12,7 @@ import (
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/outputfile"
 	"leat/codecs"
-	queryoutput "leat/queries/results/output"
+	queryoutput "leat/queries/output"
 )
 
 // pageRows is the number of rows that are asked for at once.

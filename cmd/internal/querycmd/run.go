@@ -29,8 +29,8 @@ import (
 	"leat/internal/usertext"
 	"leat/queries/adhoc/filerun"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
 )
 
 // fileRun holds the arguments of "leat query run --input", which runs a query locally over files.

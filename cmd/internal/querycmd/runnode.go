@@ -16,7 +16,7 @@ import (
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/outputfile"
 	"leat/cmd/internal/rows"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/stored/checkpoint"
 )
 
 // nodeRun has the arguments of "leat query run" without --input.

@@ -10,7 +10,7 @@ import (
 	"leat/client"
 	"leat/cmd/internal/cli"
 	"leat/codecs/recordfile"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqltype"
 )
 

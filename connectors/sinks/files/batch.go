@@ -15,7 +15,7 @@ import (
 	"leat/connectors/sinks/internal/rawjson"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 )
 

@@ -9,7 +9,7 @@ import (
 	"leat/codecs/parquetfile"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 )
 
 // With their default settings, DuckDB, pandas and Polars take the columns of a folder from its first file. So the first

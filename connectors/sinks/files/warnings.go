@@ -9,7 +9,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/recordfile"
 	"leat/log/bus"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 )
 

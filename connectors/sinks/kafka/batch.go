@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 	"leat/queries/sink/records"
 )

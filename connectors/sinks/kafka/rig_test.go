@@ -18,8 +18,8 @@ import (
 	"leat/queries/engine"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/querytest/sinktest"
 	"leat/queries/sink"
-	"leat/queries/sink/sinktest"
 )
 
 // rig has a broker, and the results of a query whose sink writes to the broker's topic "out".

@@ -8,7 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 	"leat/queries/sink/records"
 	"leat/queries/sink/remote"

@@ -14,8 +14,8 @@ import (
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/querytest/sinktest"
 	"leat/queries/sink"
-	"leat/queries/sink/sinktest"
 )
 
 // testDetails: columns get the microseconds and the floats that the JSON of results lacks.

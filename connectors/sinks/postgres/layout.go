@@ -11,7 +11,7 @@ import (
 	"leat/codecs"
 	"leat/connectors/sinks/internal/rawjson"
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"leat/codecs"
 	"leat/connectors/sinks/postgres"
 	"leat/log"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 	. "leat/queries/sink"
 )
 

@@ -16,12 +16,12 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/querytest/sinktest"
 	. "leat/queries/sink"
-	"leat/queries/sink/sinktest"
 )
 
 func warehouse(t *testing.T, p *testenv.Postgres) *postgres.Databases {

@@ -9,7 +9,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	. "leat/queries/sink"
 )
 

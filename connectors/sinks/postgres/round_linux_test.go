@@ -15,11 +15,11 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 	. "leat/queries/sink"
+	"leat/queries/stored/checkpoint"
 )
 
 var roundTests = map[string]func(*testing.T, *schema){

@@ -16,10 +16,10 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/operators"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
 	. "leat/queries/sink"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 )
 

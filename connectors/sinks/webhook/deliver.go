@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

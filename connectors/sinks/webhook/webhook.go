@@ -15,7 +15,7 @@ import (
 
 	"leat/codecs"
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 	"leat/queries/sink/remote"
 	"leat/queries/spec"

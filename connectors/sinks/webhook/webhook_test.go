@@ -22,13 +22,13 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/querytest/sinktest"
 	. "leat/queries/sink"
 	"leat/queries/sink/remote"
-	"leat/queries/sink/sinktest"
 )
 
 const testSecret = "s3cret"

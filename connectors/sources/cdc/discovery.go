@@ -11,7 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/log/bus"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/supervisor"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )

@@ -11,9 +11,9 @@ import (
 	"leat/codecs/recordbatch"
 	"leat/connectors/kafkaconn"
 	"leat/log/bus"
-	"leat/queries/engine/supervisor"
-	"leat/queries/mirrors/confirmation"
+	"leat/queries/node/supervisor"
 	"leat/queries/source"
+	"leat/queries/source/confirmation"
 )
 
 const (

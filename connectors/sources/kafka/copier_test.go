@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"leat/queries/engine/supervisor"
-	"leat/queries/mirrors/confirmation"
+	"leat/queries/node/supervisor"
 	"leat/queries/source"
+	"leat/queries/source/confirmation"
 )
 
 type stoppedClock struct{}

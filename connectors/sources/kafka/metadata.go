@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/connectors/kafkaconn"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/supervisor"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"leat/queries/engine/supervisor"
-	"leat/queries/mirrors/confirmation"
+	"leat/queries/node/supervisor"
 	"leat/queries/source"
+	"leat/queries/source/confirmation"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/feature"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/supervisor"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 )

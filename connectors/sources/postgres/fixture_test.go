@@ -28,7 +28,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/localstore"
+	"leat/queries/node/localstore"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
 )

@@ -21,10 +21,10 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/expr"
+	"leat/queries/node/workload"
+	"leat/queries/output"
 	"leat/queries/plan/sample"
-	"leat/queries/results/output"
 	"leat/queries/spec"
-	"leat/queries/workload"
 )
 
 // Limits of one request.

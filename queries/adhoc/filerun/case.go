@@ -19,10 +19,10 @@ import (
 	"leat/internal/fault"
 	"leat/internal/usertext"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
 )
 
 // Case is a query with its inputs and its expected output, in files of one directory:

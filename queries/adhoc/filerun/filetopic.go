@@ -13,7 +13,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
 )
 
 const (

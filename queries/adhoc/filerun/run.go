@@ -13,11 +13,11 @@ import (
 	"leat/codecs/recordfile"
 	"leat/internal/fault"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
+	"leat/queries/stored/checkpoint"
 )
 
 // Input is a file with the records of a topic, in any format that package recordfile reads. If reading

@@ -15,10 +15,10 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/queries/engine"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
 )
 
 // stillClock stands still.

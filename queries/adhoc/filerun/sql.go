@@ -13,7 +13,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/spec"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
 )
 
 // inputTables implements sqltable.Resolver. A statement can only be bound with the columns of its inputs, so each of

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
+	"leat/queries/stored/checkpoint"
 )
 
 // shop has the topics of the tests of stages.

@@ -13,8 +13,8 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/expr"
+	"leat/queries/node/workload"
 	"leat/queries/spec"
-	"leat/queries/workload"
 )
 
 // Join is a checked body of POST /broker/join.

@@ -6,7 +6,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/workload"
+	"leat/queries/node/workload"
 )
 
 // joinInput has the rows of both sides of a join. If they do not fit in memory, it keeps only their keys and times, and

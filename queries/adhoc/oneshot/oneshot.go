@@ -27,8 +27,8 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/node/workload"
 	"leat/queries/spec"
-	"leat/queries/workload"
 )
 
 // Reader reads records. Errors are faults.

@@ -20,8 +20,8 @@ import (
 	"leat/operators/aggregates"
 	"leat/operators/distinct"
 	"leat/queries/expr"
+	"leat/queries/node/workload"
 	"leat/queries/spec"
-	"leat/queries/workload"
 )
 
 // Query is a checked body of POST /broker/query.

@@ -11,12 +11,12 @@ import (
 	"leat/codecs"
 	"leat/internal/howto"
 	"leat/log/bus"
-	"leat/queries/change"
+	"leat/queries/manage/change"
 	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // alterTable executes ALTER TABLE.

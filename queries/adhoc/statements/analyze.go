@@ -9,13 +9,13 @@ import (
 
 	"leat/codecs"
 	"leat/internal/usertext"
-	"leat/queries/adhoc/snapshot"
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/plan/explain"
+	"leat/queries/results/snapshot"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // analysis has the figures of the SELECT in an EXPLAIN ANALYZE. Any other statement has a nil one, which measures

@@ -11,12 +11,12 @@ import (
 
 	"leat/internal/howto"
 	"leat/log/bus"
-	"leat/queries/adhoc/snapshot"
+	"leat/queries/results/snapshot"
 	"leat/queries/source"
 	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // Sources waits for sources, see source.Manager.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"leat/codecs"
-	"leat/queries/workload"
+	"leat/queries/node/workload"
 )
 
 // Buffer is a Receiver that keeps all results in memory until Execute returns. That memory counts as the statement's.

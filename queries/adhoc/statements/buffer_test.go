@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/queries/node/workload"
 	"leat/queries/querytest"
-	"leat/queries/workload"
 )
 
 // heavyRows is a Buffer in which each row takes 8 KiB.

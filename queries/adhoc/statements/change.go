@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/copytext"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/exact"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
 )
 

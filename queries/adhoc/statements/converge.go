@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"leat/log/bus"
-	"leat/queries"
-	"leat/queries/adhoc/tablewrite"
-	"leat/queries/change"
+	"leat/queries/adhoc/internal/tablewrite"
+	"leat/queries/manage"
+	"leat/queries/manage/change"
 	"leat/queries/sql"
 )
 
@@ -24,7 +24,7 @@ func (x *Executor) Converge(ctx context.Context, r Request, s sql.Statement) (re
 }
 
 // Over returns an executor for Converge that changes the definitions of another manager, which has other topics.
-func (x *Executor) Over(m *queries.Manager, topics KnownTopics) *Executor {
+func (x *Executor) Over(m *manage.Manager, topics KnownTopics) *Executor {
 	c := x.config
 	c.Queries, c.Log = m, logOver{c.Log, topics}
 	return New(c)

@@ -8,10 +8,10 @@ import (
 
 	"leat/codecs"
 	"leat/internal/arrival"
-	"leat/queries/change"
+	"leat/queries/manage/change"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // undoTime limits the removal of a table that could not be filled. The time of its statement may be over by then.

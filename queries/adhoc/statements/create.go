@@ -12,15 +12,15 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/queries/change"
+	"leat/queries/manage/change"
 	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
-	"leat/queries/sql/sqlcatalog"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltext"
 	"leat/queries/sql/sqltype"
+	"leat/queries/stored/sqlcatalog"
 )
 
 func (e *execution) createTable(ctx context.Context, c *sql.CreateTable) error {

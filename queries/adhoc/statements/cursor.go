@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/queries/node/workload"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/workload"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"leat/internal/howto"
-	"leat/queries/change"
+	"leat/queries/manage/change"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 )

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltext"
 )
 

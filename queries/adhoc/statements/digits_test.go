@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"leat/internal/feature"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 )
 
@@ -67,7 +67,7 @@ func TestDeletionWithoutItsRow(t *testing.T) {
 func TestEarlierObjectsKeepRounding(t *testing.T) {
 	t.Parallel()
 	var upgraded atomic.Bool
-	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) {
+	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) {
 		c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load)
 	})
 	n.run()
@@ -86,7 +86,7 @@ func TestRoundedKeyEqualsTheSameNumber(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{"$A", `{"a":[$A]}`} {
 		var upgraded atomic.Bool
-		n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) {
+		n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) {
 			c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load)
 		})
 		n.run()

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"leat/internal/fault"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltext"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 )
 
@@ -86,7 +86,7 @@ func TestDroppedViewHasNotFailed(t *testing.T) {
 	t.Parallel()
 	var logged strings.Builder
 	synctest.Test(t, func(t *testing.T) {
-		n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) {
+		n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) {
 			c.Docs = lateCatalogue{c.Topics.(*watchedBus), t.Context().Done()}
 			c.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
 		})

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"leat/queries/adhoc/snapshot"
-	"leat/queries/sql/sqltable"
+	"leat/queries/results/snapshot"
+	"leat/queries/spec/sqltable"
 )
 
 // explainEmptyViews adds a notice for each materialized view among some tables that has never had a row. It has to be

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"leat/internal/howto"
-	"leat/queries/monitor"
-	"leat/queries/plan/advice"
+	"leat/queries/engine/monitor"
+	"leat/queries/spec/advice"
 )
 
 // TestEmptyViewsGetAdviceThatWorks runs the statement that the notice names, after which the view has to have a row.

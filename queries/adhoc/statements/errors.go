@@ -7,8 +7,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/queries/node/workload"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/workload"
 )
 
 // Codes of faults.

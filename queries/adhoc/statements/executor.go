@@ -12,23 +12,23 @@ import (
 	"leat/internal/memory"
 	"leat/internal/readscope"
 	"leat/log"
-	"leat/queries"
-	"leat/queries/adhoc/snapshot"
-	"leat/queries/adhoc/tablewrite"
-	"leat/queries/change"
+	"leat/queries/adhoc/internal/tablewrite"
+	"leat/queries/manage"
+	"leat/queries/manage/change"
+	"leat/queries/node/workload"
 	"leat/queries/plan/sample"
+	"leat/queries/results/snapshot"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
-	"leat/queries/workload"
 )
 
 // Config has what an Executor needs. Queries, Log and Records are required.
 type Config struct {
-	Queries   *queries.Manager
+	Queries   *manage.Manager
 	Log       tablewrite.Log
 	Records   Records
 	Sources   Sources // nil if there are none
@@ -118,7 +118,7 @@ const DefaultTimeout = time.Minute
 type execution struct {
 	*Executor
 	Request
-	queries *queries.Manager
+	queries *manage.Manager
 	to      Receiver
 	// definer is the request's original guard. Guard is definer.Reading(), except while a definition is being changed.
 	definer    Guard

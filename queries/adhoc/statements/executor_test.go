@@ -11,7 +11,7 @@ import (
 	"leat/connectors"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/sql/sqlstate"
@@ -22,7 +22,7 @@ type node struct {
 	*Executor
 	t       testing.TB
 	bus     *watchedBus
-	manager *queries.Manager
+	manager *manage.Manager
 }
 
 type clock struct{}
@@ -73,9 +73,9 @@ func (n *node) run() {
 }
 
 // newNode returns a node that runs no continuous queries.
-func newNode(t testing.TB, over *fakebus.Bus, limits Limits, adjust ...func(*queries.ManagerConfig)) *node {
+func newNode(t testing.TB, over *fakebus.Bus, limits Limits, adjust ...func(*manage.ManagerConfig)) *node {
 	b := &watchedBus{Bus: over}
-	config := queries.ManagerConfig{
+	config := manage.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: clock{}, Owner: "test",
 		SinkKinds: connectors.SinkKinds(), Moments: b,
 		StateBytes: 256 << 20,
@@ -83,7 +83,7 @@ func newNode(t testing.TB, over *fakebus.Bus, limits Limits, adjust ...func(*que
 	for _, f := range adjust {
 		f(&config)
 	}
-	m := queries.NewManager(config)
+	m := manage.NewManager(config)
 	return &node{New(Config{Queries: m, Log: b.SQL(), Records: b.SQL(), Limits: limits}), t, b, m}
 }
 

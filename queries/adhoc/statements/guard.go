@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 
-	"leat/queries"
-	"leat/queries/authz"
+	"leat/queries/manage"
+	"leat/queries/manage/authz"
+	"leat/queries/manage/status"
 	"leat/queries/sink"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/status"
 )
 
 // Right is something that a client may do with a topic, a table or a namespace.
@@ -65,7 +65,7 @@ func Limited(ctx context.Context, g Guard) context.Context {
 func (e *execution) audience() *status.Audience { return AudienceOf(e.Guard, e.queries) }
 
 // AudienceOf returns the audience of a client with a guard, which may be nil.
-func AudienceOf(g Guard, m *queries.Manager) *status.Audience {
+func AudienceOf(g Guard, m *manage.Manager) *status.Audience {
 	if g == nil || g.CheckTouched("", authz.Touched{}) == nil { // only a token without a prefix covers this
 		return nil
 	}

@@ -10,15 +10,15 @@ import (
 	"unicode/utf8"
 
 	"leat/internal/howto"
-	"leat/queries/catalogue"
-	"leat/queries/monitor"
-	logs "leat/queries/results/output"
+	"leat/queries/engine/monitor"
+	"leat/queries/manage/status"
+	logs "leat/queries/output"
 	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
-	"leat/queries/status"
+	"leat/queries/stored/catalogue"
 )
 
 // inspection makes the rows of one view in leat_catalog.

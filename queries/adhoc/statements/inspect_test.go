@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
-	"leat/queries/authz"
+	"leat/queries/manage/authz"
 )
 
 func TestObjectsAndDependencies(t *testing.T) {

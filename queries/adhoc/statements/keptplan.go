@@ -8,12 +8,12 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/adhoc/snapshot"
+	"leat/queries/results/snapshot"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // keptPlan is a SELECT by key that has been bound and compiled for any values of its parameters, because that takes

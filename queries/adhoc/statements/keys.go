@@ -9,7 +9,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/usertext"
-	"leat/queries/adhoc/snapshot"
+	"leat/queries/results/snapshot"
 	"leat/queries/sql"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"leat/internal/feature"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 )
 
@@ -79,7 +79,7 @@ func (n *node) checkKeys(of, key string, groups []string) {
 func TestTopicsKeepTheirRecordKeys(t *testing.T) {
 	t.Parallel()
 	var upgraded atomic.Bool
-	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) {
+	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) {
 		c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load)
 	})
 	n.run()

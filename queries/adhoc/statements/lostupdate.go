@@ -10,7 +10,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/exact"
 	"leat/internal/usertext"
-	"leat/queries/adhoc/snapshot"
+	"leat/queries/results/snapshot"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )

@@ -2,9 +2,9 @@ package statements
 
 import (
 	"leat/internal/headroom"
+	"leat/queries/node/workload"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/workload"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"leat/codecs"
 	"leat/internal/memory"
 	"leat/internal/testenv"
-	"leat/queries"
+	"leat/queries/manage"
+	"leat/queries/node/workload"
 	"leat/queries/querytest"
-	"leat/queries/workload"
 )
 
 // limitMemory gives all statements one place and some memory, which they have to release by the end of the test.
@@ -116,7 +116,7 @@ func TestIndexesShrinkUnderPressure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		budget := memory.NewBudget(1 << 20)
-		n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) { c.Memory = budget })
+		n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) { c.Memory = budget })
 		const lookup = `SELECT id FROM t WHERE id = 7`
 		n.want(`CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (7); `+lookup, "7")
 		time.Sleep(time.Minute)

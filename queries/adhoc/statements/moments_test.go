@@ -11,10 +11,10 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/fetch/fetchtest"
+	"leat/queries/querytest/fetchtest"
 )
 
 // books creates a table whose amounts always add up to 800, and views that show this sum and that of its moves. The
@@ -269,7 +269,7 @@ func (b withoutMoments) HasMoments(context.Context) bool {
 func TestViewsGetMomentsAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	upgraded := make(chan struct{})
-	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) {
+	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) {
 		c.Moments = withoutMoments{c.Topics.(*watchedBus), upgraded}
 	})
 	n.run()

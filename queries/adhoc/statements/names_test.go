@@ -3,7 +3,7 @@ package statements
 import (
 	"testing"
 
-	"leat/queries/authz"
+	"leat/queries/manage/authz"
 	"leat/queries/sql/settings"
 )
 

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"leat/queries/adhoc/snapshot"
+	"leat/queries/results/snapshot"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // refresh executes REFRESH MATERIALIZED VIEW.

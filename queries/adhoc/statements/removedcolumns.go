@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql/scalar"
-	"leat/queries/sql/sqltable"
 )
 
 // warnOfRemovedColumns warns if next no longer reads fields that the records of a table may have. Unlike ALTER TABLE,

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
-	"leat/queries/authz"
+	"leat/queries/manage/authz"
 	"leat/queries/sql/sqlstate"
 )
 

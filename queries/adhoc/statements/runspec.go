@@ -13,11 +13,11 @@ import (
 	"leat/internal/howto"
 	"leat/internal/readscope"
 	"leat/internal/usertext"
-	"leat/queries/adhoc/snapshot"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
+	"leat/queries/results/snapshot"
 	"leat/queries/source"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/checkpoint"
 )
 
 // SpecRequest is a query spec to run once.

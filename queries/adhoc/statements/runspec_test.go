@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
@@ -45,7 +45,7 @@ func startUnordered(t *testing.T) *node {
 	}
 	values := &fakebus.Values{}
 	values.Put("names", "b", `"Ben"`)
-	n := newNode(t, b, Limits{}, func(c *queries.ManagerConfig) { c.Values = values })
+	n := newNode(t, b, Limits{}, func(c *manage.ManagerConfig) { c.Values = values })
 	n.produce("prices", nil, record("a", 20, "11:00"))
 	n.produce("prices", nil, record("a", 10, "09:05"))
 	n.run()

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"slices"
 
-	"leat/queries/adhoc/snapshot"
+	"leat/queries/results/snapshot"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // A scan avoids work in three ways. They may change the order of rows, as far as the statement leaves that open:

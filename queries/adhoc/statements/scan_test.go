@@ -13,7 +13,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
@@ -34,7 +34,7 @@ type history struct {
 
 func startHistory(t *testing.T, seed uint64) *history {
 	h := &history{random: rand.New(rand.NewPCG(seed, 0))}
-	h.node = newNode(t, querytest.Bus(t, nil), Limits{}, func(c *queries.ManagerConfig) {
+	h.node = newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) {
 		c.ZoneBytes, c.Options.ReadBytes = 400, 400
 	})
 	h.run()

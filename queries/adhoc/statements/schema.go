@@ -8,8 +8,8 @@ import (
 
 	"leat/queries/spec"
 	"leat/queries/sql"
-	"leat/queries/sql/sqlcatalog"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/sqlcatalog"
 )
 
 func (e *execution) createSchema(ctx context.Context, c *sql.CreateSchema) error {

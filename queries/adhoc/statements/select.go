@@ -13,12 +13,12 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/adhoc/snapshot"
 	"leat/queries/plan/sample"
+	"leat/queries/results/snapshot"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
 )
 

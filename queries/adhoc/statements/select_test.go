@@ -13,7 +13,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/sql/sqlstate"
 )
@@ -254,7 +254,7 @@ func TestLargeConstantsAreRefused(t *testing.T) {
 func TestLostMajorityIsNoStatementTimeout(t *testing.T) {
 	t.Parallel()
 	n := start(t, Limits{})
-	n.Executor = New(Config{Log: n.bus.SQL(), Queries: queries.NewManager(queries.ManagerConfig{
+	n.Executor = New(Config{Log: n.bus.SQL(), Queries: manage.NewManager(manage.ManagerConfig{
 		Topics: n.bus, Docs: n.bus, Clock: clock{}, Confirm: func(context.Context, uint64) error {
 			return fault.New(fault.Unavailable, codeNoQuorum, "no majority answers: %w", context.DeadlineExceeded)
 		},

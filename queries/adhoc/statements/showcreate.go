@@ -9,14 +9,14 @@ import (
 
 	"leat/codecs"
 	"leat/internal/howto"
-	"leat/queries/catalogue"
 	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltext"
 	"leat/queries/sql/sqltype"
+	"leat/queries/stored/catalogue"
 )
 
 func showCreateColumns() []Column {

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/queries/node/workload"
 	"leat/queries/sql"
-	"leat/queries/workload"
 )
 
 // sorter has the rows of a statement with ORDER BY. Each ends with a value for each element of the order.

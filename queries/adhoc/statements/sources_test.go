@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
@@ -32,7 +32,7 @@ const tableT, tableU = 0, 1
 
 func startShop(t *testing.T) *shop {
 	s, over := &shop{}, querytest.Bus(t, nil)
-	progress := func(c *queries.ManagerConfig) {
+	progress := func(c *manage.ManagerConfig) {
 		c.SourceProgress = func(name string) (p source.Progress, err error) {
 			p = source.Progress{State: source.Following, Shard: fakebus.DataShard, StoredMs: time.Now().UnixMilli()}
 			if s.paused.Load() {

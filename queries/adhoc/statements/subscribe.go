@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"leat/codecs"
-	"leat/queries/adhoc/snapshot"
-	"leat/queries/monitor"
+	"leat/queries/engine/monitor"
+	"leat/queries/results/snapshot"
 	"leat/queries/results/view"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
 )
 

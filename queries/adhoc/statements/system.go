@@ -10,10 +10,10 @@ import (
 	"slices"
 	"sync"
 
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/scalar"
-	"leat/queries/sql/sqltable"
 )
 
 // systemCatalog returns pg_catalog, information_schema and leat_catalog for the binding of a statement.

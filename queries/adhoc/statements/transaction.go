@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
-	"leat/queries/adhoc/snapshot"
+	"leat/queries/results/snapshot"
 )
 
 // Transaction is the moment at which the SELECTs of a REPEATABLE READ transaction see all tables and views. The first

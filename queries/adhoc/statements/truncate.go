@@ -6,10 +6,10 @@ import (
 
 	"leat/internal/howto"
 	"leat/log/bus"
-	"leat/queries/change"
+	"leat/queries/manage/change"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // truncate executes TRUNCATE. It checks all names first, and then empties each table by itself.

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -19,7 +19,7 @@ func TestSelectDoesNotWaitForATurn(t *testing.T) {
 		b, cluster := querytest.Bus(t, nil), &fakebus.TwoNodes{Wake: map[string]func(string, time.Duration) bool{}}
 		var nodes []*node
 		for _, name := range []string{"one", "two"} {
-			n := newNode(t, b, Limits{}, func(c *queries.ManagerConfig) {
+			n := newNode(t, b, Limits{}, func(c *manage.ManagerConfig) {
 				c.Leaders, c.Nodes, c.NodeName, c.Owner = fakebus.NodeLeaders(name), cluster, name, name
 				c.CommitRate, c.Options.QuietInterval = 2, 5*time.Second
 			})

@@ -12,13 +12,13 @@ import (
 	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/adhoc/snapshot"
-	"leat/queries/adhoc/tablewrite"
-	"leat/queries/authz"
+	"leat/queries/adhoc/internal/tablewrite"
+	"leat/queries/manage/authz"
+	"leat/queries/results/snapshot"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 	"leat/queries/sql/sqltype"
 )
 

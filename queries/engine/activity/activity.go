@@ -5,8 +5,8 @@ package activity
 import (
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/source/store"
+	"leat/queries/stored/checkpoint"
 )
 
 // Phase is what a job is doing.

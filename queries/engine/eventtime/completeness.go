@@ -9,11 +9,11 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/mirrors"
-	"leat/queries/moments"
 	"leat/queries/plan"
+	"leat/queries/source/mirrors"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/moments"
 )
 
 const (

@@ -6,11 +6,11 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
 )
 
 // readQuery is a query that reads the topic "in", as the queryTime of its reader sees it. Log time is 1000, and the two

@@ -9,8 +9,8 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/mirrors"
+	"leat/queries/source/mirrors"
+	"leat/queries/stored/checkpoint"
 )
 
 // With "idle_timeout", a partition is idle if it has been read to its end, and its log time has advanced by the timeout

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"leat/dataflow"
-	"leat/queries/mirrors"
+	"leat/queries/source/mirrors"
 )
 
 // A partition that is copied from Kafka may receive no records merely because the copying is interrupted. It therefore

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"leat/dataflow"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
+	"leat/queries/stored/checkpoint"
 )
 
 // Once the log time of a shard has passed T, none of its partitions gets a record with an append time before T. If an

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"leat/dataflow"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/mirrors"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/source/mirrors"
+	"leat/queries/stored/checkpoint"
 )
 
 // mirrorTime is the timeSource of a mirror. It relies on confirmations. A confirmation holds a time at which a

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"leat/dataflow"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
+	"leat/queries/stored/checkpoint"
 )
 
 // The SQL function now() returns the time up to which the job has read all changes of all its inputs. An input that

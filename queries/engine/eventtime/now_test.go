@@ -8,8 +8,8 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
+	"leat/queries/stored/checkpoint"
 )
 
 // timedJob is the environment of a NowKeeper: a source, and operators in which one row waits.

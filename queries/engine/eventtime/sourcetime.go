@@ -9,9 +9,9 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/moments"
 	tablestore "leat/queries/source/store"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/moments"
 )
 
 // sourceTime is the timeSource of a topic that a database source writes. It uses the database's time: the time of the

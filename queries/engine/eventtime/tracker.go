@@ -6,11 +6,11 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/input"
-	"leat/queries/mirrors"
-	"leat/queries/moments"
+	"leat/queries/engine/internal/input"
 	"leat/queries/plan"
+	"leat/queries/source/mirrors"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/moments"
 )
 
 // Config is what a Tracker needs from its job.

@@ -7,9 +7,9 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
 )
 
 // When the sink of an upstream query writes a topic, some partitions may get few rows or none, and hold back the

@@ -10,10 +10,10 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/input"
+	"leat/queries/engine/internal/input"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/checkpoint"
 )
 
 // fakeWriter is a query whose sink writes a topic.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"leat/dataflow"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
+	"leat/queries/stored/checkpoint"
 )
 
 // watermarkTime computes an input's watermark from log time. The watermark is the time up to which the input is

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"leat/queries/engine/localstore"
+	"leat/queries/node/localstore"
 )
 
 func processorTime() time.Duration {

@@ -15,9 +15,9 @@ import (
 	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/engine/localstore"
-	"leat/queries/engine/supervisor"
-	"leat/queries/results/output"
+	"leat/queries/node/localstore"
+	"leat/queries/node/supervisor"
+	"leat/queries/output"
 )
 
 // Topics is the replicated log. Errors are faults.

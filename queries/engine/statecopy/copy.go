@@ -12,9 +12,9 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/keyedlog"
-	"leat/queries/engine/localstore"
-	"leat/queries/results/output"
+	"leat/queries/node/localstore"
+	"leat/queries/output"
+	"leat/queries/stored/keyedlog"
 )
 
 // storePrefix is followed by the ID in the name of a store.

@@ -7,9 +7,9 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/localstore"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/localstore"
+	"leat/queries/node/supervisor"
+	"leat/queries/stored/checkpoint"
 )
 
 // Each write of a copy leads to compactions whose cost hardly depends on its size, while a job reads a few megabytes of

@@ -7,7 +7,7 @@ import (
 	"leat/dataflow/keyed"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/engine/localstore"
+	"leat/queries/node/localstore"
 )
 
 // hold is a copy as one job sees it. It implements engine.Copy.

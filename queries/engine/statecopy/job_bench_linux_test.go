@@ -9,8 +9,8 @@ import (
 
 	"leat/dataflow/keyed"
 	"leat/queries/engine"
-	"leat/queries/engine/localstore"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/localstore"
+	"leat/queries/node/supervisor"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/supervisor"
-	"leat/queries/results/output"
+	"leat/queries/node/supervisor"
+	"leat/queries/output"
+	"leat/queries/stored/checkpoint"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/localstore"
+	"leat/queries/node/localstore"
+	"leat/queries/stored/checkpoint"
 )
 
 // large returns a rig whose checkpoint says that the state is large, and whose log is long enough for that.

@@ -6,8 +6,8 @@ import (
 	"encoding/binary"
 
 	"leat/log"
-	"leat/queries/engine/keyedlog"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/stored/keyedlog"
 )
 
 // position says how far a copy has followed its log. It is stored with the entries, as next in 8 bytes and the stamp.

@@ -16,12 +16,12 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/keyedlog"
-	"leat/queries/engine/localstore"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/localstore"
+	"leat/queries/node/supervisor"
+	"leat/queries/output"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/keyedlog"
 )
 
 const id = "7"

@@ -9,7 +9,7 @@ import (
 
 	"leat/dataflow/keyed"
 	"leat/internal/headroom"
-	"leat/queries/engine/localstore"
+	"leat/queries/node/localstore"
 )
 
 // run collects changes in the order of the log, and writes the last one of each key in the order of the keys.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"leat/codecs"
-	"leat/queries/expr/timepattern"
+	"leat/queries/expr/internal/timepattern"
 )
 
 const (

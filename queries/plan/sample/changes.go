@@ -11,11 +11,11 @@ import (
 	"leat/codecs/debezium"
 	"leat/log"
 	"leat/queries/expr"
-	"leat/queries/plan/advice"
 	"leat/queries/spec"
+	"leat/queries/spec/advice"
 	"leat/queries/spec/lower"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql/scalar"
-	"leat/queries/sql/sqltable"
 )
 
 // The newest changes of a source with an envelope show the columns that its table has now.

@@ -6,7 +6,7 @@ import (
 
 	"leat/internal/memory"
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 )
 
 // Copies is how many times the records of a sample are in memory: as they are stored, and decoded.

@@ -10,10 +10,10 @@ import (
 
 	"leat/codecs"
 	"leat/queries/expr"
-	"leat/queries/plan/advice"
 	"leat/queries/spec"
+	"leat/queries/spec/advice"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql/scalar"
-	"leat/queries/sql/sqltable"
 )
 
 // noticeMissing warns about fields that no sampled record has, if the records have a similar field or the

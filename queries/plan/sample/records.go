@@ -9,7 +9,7 @@ import (
 	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/spec"
 )
 

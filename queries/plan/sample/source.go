@@ -13,11 +13,11 @@ import (
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/queries/expr"
-	"leat/queries/plan/advice"
 	"leat/queries/spec"
+	"leat/queries/spec/advice"
 	"leat/queries/spec/lower"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql/scalar"
-	"leat/queries/sql/sqltable"
 )
 
 // Source is a topic with what a query expects of its records.

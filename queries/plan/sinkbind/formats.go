@@ -10,8 +10,8 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/operators"
-	"leat/queries/plan/relation"
-	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/internal/sourcebind"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

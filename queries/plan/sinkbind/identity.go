@@ -5,7 +5,7 @@ import (
 
 	"leat/codecs"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sink"
 )
 

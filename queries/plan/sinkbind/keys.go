@@ -10,7 +10,7 @@ import (
 	"leat/codecs"
 	"leat/internal/suggest"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"

@@ -7,8 +7,8 @@ import (
 
 	"leat/codecs"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
-	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/internal/sourcebind"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"leat/operators"
-	"leat/queries/plan/relation"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/sink"
 )
 

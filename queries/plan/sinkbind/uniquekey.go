@@ -10,12 +10,12 @@ import (
 	"leat/codecs"
 	"leat/internal/howto"
 	"leat/queries/expr"
-	"leat/queries/plan/advice"
-	"leat/queries/plan/relation"
-	"leat/queries/plan/rowformat"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/plan/internal/rowformat"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
+	"leat/queries/spec/advice"
 )
 
 // checkUniqueKey checks that no two rows of a query over tables can have the same sink key. For that, the sink key must

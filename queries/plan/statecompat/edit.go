@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"leat/codecs/debezium"
-	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

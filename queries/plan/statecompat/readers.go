@@ -3,7 +3,7 @@ package statecompat
 import (
 	"slices"
 
-	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/internal/sourcebind"
 )
 
 // SameInputs reports whether a query can keep its state after its upstream queries were edited. old is the query's plan

@@ -6,8 +6,8 @@ import (
 
 	"leat/codecs"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/sourcebind"
-	"leat/queries/sql/sqltable"
+	"leat/queries/plan/internal/sourcebind"
+	"leat/queries/spec/sqltable"
 )
 
 // sameStatement reports whether the SQL of two plans computes the same results from the same tables. The SQL texts may

@@ -6,8 +6,8 @@ import (
 	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
-	"leat/queries/plan/relation"
-	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/internal/sourcebind"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec/lower"
 )

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"slices"
 
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // StatefulNode describes a stateful operator. A query's catalogue entry lists these nodes, so that each operator keeps

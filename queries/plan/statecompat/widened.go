@@ -6,7 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/queries/expr"
-	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/plan/tablechange"
 	"leat/queries/sink"
 	"leat/queries/sql/sqltype"

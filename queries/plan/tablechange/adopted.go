@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"leat/queries/plan/rowformat"
+	"leat/queries/plan/internal/rowformat"
 	"leat/queries/spec"
 )
 

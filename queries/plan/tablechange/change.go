@@ -9,9 +9,9 @@ import (
 
 	"leat/codecs"
 	"leat/queries/expr"
-	"leat/queries/plan/rowformat"
+	"leat/queries/plan/internal/rowformat"
 	"leat/queries/spec"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqltype"
 )
 

@@ -13,7 +13,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries"
+	"leat/queries/manage"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/sink/topic"
 )
@@ -26,8 +26,8 @@ const (
 // contract checks what queries rely on. Each check begins with an empty internal topic "$t".
 type contract struct {
 	*testing.T
-	topics  queries.Topics
-	docs    queries.Documents
+	topics  manage.Topics
+	docs    manage.Documents
 	sinks   topic.Topics
 	setTime func(ms int64)
 }

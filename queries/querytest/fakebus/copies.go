@@ -11,8 +11,8 @@ import (
 	"leat/dataflow/keyed/keyedtest"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/engine/keyedlog"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/stored/keyedlog"
 )
 
 // Copy is a local copy of the keyed log of a query, in memory. It implements engine.Copy, and advances only when it is

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"leat/log"
-	"leat/queries/catalogue"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/stored/catalogue"
 )
 
 const (

@@ -6,10 +6,10 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/results/view"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // Results are not trimmed before all queries that read them have done so. A reader may be created through another node

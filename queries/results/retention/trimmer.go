@@ -17,12 +17,12 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/supervisor"
-	"leat/queries/results/output"
+	"leat/queries/node/supervisor"
+	"leat/queries/output"
 	"leat/queries/results/view"
 	"leat/queries/sink"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // trimEvery is the interval at which the retention of results is enforced.

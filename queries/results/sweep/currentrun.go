@@ -8,12 +8,12 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/plan/relation"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/source/store"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // currentRun implements run with the catalogue, the logs and the documents.

@@ -9,10 +9,10 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // endOfHistory returns sink.Version.From for an earlier version of a query. A sweep keeps the rows of windows before

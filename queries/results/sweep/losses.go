@@ -8,11 +8,11 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // Losses predicts what is lost by computing a query again. Its methods do not fail, because

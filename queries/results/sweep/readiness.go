@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"leat/log"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/stored/checkpoint"
 )
 
 // A sweep deletes the keys that the new run of a query does not have. If it began too early, it would delete rows that

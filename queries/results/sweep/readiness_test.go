@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"leat/log"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/stored/checkpoint"
 )
 
 // fakeRun reads one partition. It starts in a state in which a sweep may begin.

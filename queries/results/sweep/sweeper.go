@@ -11,14 +11,14 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/supervisor"
-	"leat/queries/mirrors"
+	"leat/queries/node/supervisor"
+	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/results/output"
 	"leat/queries/results/view"
 	"leat/queries/sink"
+	"leat/queries/source/mirrors"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // Topics is the replicated log. Errors are faults.

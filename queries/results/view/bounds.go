@@ -4,7 +4,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // A dashboard asks for the newest windows with an order like -window_start and a filter like window_start >= X. Once a

@@ -13,10 +13,10 @@ import (
 	"leat/internal/readscope"
 	"leat/log/bus"
 	"leat/operators"
-	"leat/queries/catalogue"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/spec"
-	"leat/queries/sql/sqltable"
+	"leat/queries/spec/sqltable"
+	"leat/queries/stored/catalogue"
 )
 
 // An edit, or a migration of a source, can change the columns of a view while its version stays the same. A subscriber

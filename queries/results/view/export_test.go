@@ -12,7 +12,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/spec"
 )
 

@@ -7,8 +7,8 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/dataflow"
-	"leat/queries/catalogue"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/stored/catalogue"
 )
 
 // filter is a condition on rows. A nil filter holds for all. It is not safe for concurrent use.

@@ -8,7 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltype"
 )

@@ -13,8 +13,8 @@ import (
 	"leat/codecs/codecstest"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/localstore"
-	"leat/queries/results/output"
+	"leat/queries/node/localstore"
+	"leat/queries/output"
 )
 
 // writeGroups commits one row of about 100 bytes for each of some groups. The model does not get them.

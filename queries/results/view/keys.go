@@ -9,12 +9,12 @@ import (
 	"leat/codecs/exact"
 	"leat/codecs/temporal"
 	"leat/internal/fault"
-	"leat/queries/catalogue"
 	"leat/queries/plan"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltype"
+	"leat/queries/stored/catalogue"
 )
 
 // maxAmbiguousKeys limits the parts of a key that can be read in two ways.

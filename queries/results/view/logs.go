@@ -11,12 +11,12 @@ import (
 	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/decoded"
-	"leat/queries/plan/relation"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/decoded"
 )
 
 // record is a grouped row, or its withdrawal.

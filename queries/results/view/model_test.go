@@ -18,13 +18,13 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/operators"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/localstore"
-	"leat/queries/engine/supervisor"
-	"leat/queries/plan/relation"
+	"leat/queries/node/localstore"
+	"leat/queries/node/supervisor"
+	"leat/queries/output"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/relation"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 const (

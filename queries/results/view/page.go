@@ -9,8 +9,8 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/memory"
-	"leat/queries/catalogue"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/stored/catalogue"
 )
 
 // Order describes a request for the latest rows of all groups in order.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/queries/catalogue"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
+	"leat/queries/stored/catalogue"
 )
 
 // A lookup may leave out the parts of a key that the others imply, see relation.Column.Implied.

@@ -16,8 +16,8 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/promtext"
+	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/results/output"
 )
 
 // Limits of one scrape. The samples of a metric have to be written together, so all of them are collected in memory.

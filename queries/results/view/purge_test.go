@@ -7,7 +7,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 )
 
 // TestDroppedRowsLeaveTheView: no way of reading finds a trimmed row, before or after the purge, and the purge frees

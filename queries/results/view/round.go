@@ -8,9 +8,9 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/catalogue"
-	"leat/queries/results/output"
-	"leat/queries/workload"
+	"leat/queries/node/workload"
+	"leat/queries/output"
+	"leat/queries/stored/catalogue"
 )
 
 // A table has only the newest rows, because all readers of a node share it. A statement that needs the rows of another

@@ -13,8 +13,8 @@ import (
 	"leat/internal/memory"
 	"leat/internal/readscope"
 	"leat/log"
-	"leat/queries/catalogue"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/stored/catalogue"
 )
 
 // Rows are the rows of a view at the end of one epoch, or of one round if the query has rounds. They do not hold up the

@@ -7,8 +7,8 @@ import (
 	"sort"
 
 	"leat/log"
-	"leat/queries/catalogue"
-	"leat/queries/workload"
+	"leat/queries/node/workload"
+	"leat/queries/stored/catalogue"
 )
 
 // Lookup returns the rows that some groups have in a round. A group is the canonical keys of its values. complete is

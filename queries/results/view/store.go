@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"leat/queries/engine/localstore"
+	"leat/queries/node/localstore"
 )
 
 // store has the entries of tables, sorted by key.

@@ -12,8 +12,8 @@ import (
 	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/stored/catalogue"
 )
 
 // Change sets or withdraws the row with a key.

@@ -13,7 +13,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
+	"leat/queries/stored/catalogue"
 )
 
 // reader keeps a table up to date, as a web page does.

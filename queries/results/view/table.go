@@ -14,7 +14,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/results/output"
+	"leat/queries/output"
 )
 
 // The key of an entry begins with the number of its table in four bytes, and one of these spaces. The entries are

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"leat/internal/fault"
-	"leat/queries/engine/localstore"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/localstore"
+	"leat/queries/node/supervisor"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/readscope"
-	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/sql/sqltype"
+	"leat/queries/stored/catalogue"
 )
 
 // The JSON of a row does not tell how its values compare. For example, intervals, bytes and NaN are texts, and a

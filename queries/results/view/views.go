@@ -20,12 +20,12 @@ import (
 	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
-	"leat/queries/engine/localstore"
-	"leat/queries/engine/supervisor"
+	"leat/queries/node/localstore"
+	"leat/queries/node/supervisor"
+	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/results/output"
 	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
 )
 
 // The memory for views is a quarter of that for the state of queries, within these limits.

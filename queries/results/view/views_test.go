@@ -17,9 +17,9 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/output"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results/output"
+	"leat/queries/stored/checkpoint"
 )
 
 // reads returns the number of records that a function makes the views read.

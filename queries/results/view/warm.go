@@ -9,9 +9,9 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/results/output"
+	"leat/queries/output"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 const (

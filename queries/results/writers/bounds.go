@@ -6,13 +6,13 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/mirrors"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/results"
-	"leat/queries/results/output"
 	"leat/queries/sink"
+	"leat/queries/source/mirrors"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // The last records that a writer has read from a partition tell how far its event time has come. These constants

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"leat/dataflow"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/stored/checkpoint"
 )
 
 // idleBound applies the "idle_timeout" of a writer without state, which has no idle markers of its own. It returns how

@@ -13,12 +13,12 @@ import (
 	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
-	"leat/queries/mirrors"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/results"
-	"leat/queries/results/output"
 	"leat/queries/sink"
+	"leat/queries/source/mirrors"
+	"leat/queries/stored/catalogue"
 )
 
 // writerTimeout limits the wait for the shard of another query, which may have no leader.

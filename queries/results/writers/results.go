@@ -10,12 +10,12 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/catalogue"
-	"leat/queries/engine/checkpoint"
+	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/results/output"
 	"leat/queries/results/view"
 	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // resultLog is the result log of a query, as one job of another query reads it. It implements Writer.

@@ -8,7 +8,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/testenv"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 )
 

@@ -10,7 +10,7 @@ import (
 	"leat/codecs"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

@@ -11,9 +11,9 @@ import (
 	"leat/queries/engine"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/querytest/sinktest"
 	. "leat/queries/sink"
 	"leat/queries/sink/kv"
-	"leat/queries/sink/sinktest"
 )
 
 // monotone watches a namespace: no key may ever go back to an older row.

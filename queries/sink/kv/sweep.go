@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"leat/log/bus"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 )
 

@@ -8,7 +8,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )

@@ -18,8 +18,8 @@ import (
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/querytest/sinktest"
 	. "leat/queries/sink"
-	"leat/queries/sink/sinktest"
 	"leat/queries/sink/topic"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"leat/queries/engine"
 	"leat/queries/querytest"
-	"leat/queries/sink/sinktest"
+	"leat/queries/querytest/sinktest"
 	"leat/queries/sink/topic"
 )
 

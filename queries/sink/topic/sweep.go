@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"leat/log/bus"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 	"leat/queries/sink/records"
 )

@@ -11,7 +11,7 @@ import (
 	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/results/output"
+	"leat/queries/output"
 	"leat/queries/sink"
 	"leat/queries/sink/records"
 	"leat/queries/spec"

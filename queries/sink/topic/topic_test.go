@@ -13,8 +13,8 @@ import (
 	"leat/queries/engine"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/querytest/sinktest"
 	. "leat/queries/sink"
-	"leat/queries/sink/sinktest"
 	"leat/queries/sink/topic"
 )
 

@@ -8,9 +8,9 @@ import (
 	"leat/internal/feature"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/engine/localstore"
-	"leat/queries/moments"
+	"leat/queries/node/localstore"
 	"leat/queries/source/store"
+	"leat/queries/stored/moments"
 )
 
 // manyTables is a scene with a writer for a number of tables.

@@ -8,7 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries/engine/localstore"
+	"leat/queries/node/localstore"
 )
 
 // IndexPrefix begins the name of the local store of a Writer, and the name of its source follows. The Writer deletes

@@ -11,7 +11,7 @@ import (
 	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/localstore"
+	"leat/queries/node/localstore"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
 )

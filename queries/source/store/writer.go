@@ -12,7 +12,7 @@ import (
 	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/localstore"
+	"leat/queries/node/localstore"
 )
 
 // Topics is the replicated log. Errors are faults.

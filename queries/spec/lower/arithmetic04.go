@@ -3,7 +3,7 @@ package lower
 import (
 	"leat/codecs"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 )
 
 // noteTimes sets Query.ByValue if the results of an expression, which may be nil, depend on the types of its times.

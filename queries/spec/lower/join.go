@@ -6,7 +6,7 @@ import (
 
 	"leat/internal/feature"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

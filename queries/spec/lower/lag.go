@@ -1,7 +1,7 @@
 package lower
 
 import (
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

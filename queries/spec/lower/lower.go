@@ -10,7 +10,7 @@ import (
 
 	"leat/internal/feature"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/sql"
 )

@@ -8,7 +8,7 @@ import (
 	"leat/codecs"
 	"leat/internal/suggest"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"leat/codecs"
 	"leat/internal/howto"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

@@ -7,12 +7,12 @@ import (
 
 	"leat/codecs"
 	"leat/internal/howto"
-	"leat/queries/plan/advice"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
+	"leat/queries/spec/advice"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
-	"leat/queries/sql/sqltable"
 )
 
 // Statement is the member "sql" of a query, bound to its tables.

@@ -6,7 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/suggest"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

@@ -2,7 +2,7 @@ package lower
 
 import (
 	"leat/codecs"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 	"leat/codecs"
 	"leat/internal/feature"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 

@@ -3,7 +3,7 @@ package logical
 import (
 	"slices"
 
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltype"
 )

@@ -7,7 +7,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/queries/expr"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltype"
 )

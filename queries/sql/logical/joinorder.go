@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sql/scalar"
 )
 

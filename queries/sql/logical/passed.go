@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"leat/codecs"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltype"
 )

@@ -3,7 +3,7 @@ package logical
 import (
 	"cmp"
 
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sql/scalar"
 )
 

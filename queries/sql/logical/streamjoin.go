@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 )

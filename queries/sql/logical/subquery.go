@@ -1,7 +1,7 @@
 package logical
 
 import (
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"

@@ -8,7 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/plan/relation"
+	"leat/queries/relation"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltype"
 )

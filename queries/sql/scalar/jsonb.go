@@ -6,7 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/sql/jsonb"
+	"leat/queries/sql/internal/jsonb"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltime"
 	"leat/queries/sql/sqltype"

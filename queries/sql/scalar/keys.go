@@ -5,7 +5,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/temporal"
-	"leat/queries/sql/jsonb"
+	"leat/queries/sql/internal/jsonb"
 	"leat/queries/sql/sqltype"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/sql/pgpattern"
+	"leat/queries/sql/internal/pgpattern"
 	"leat/queries/sql/sqlstate"
 )
 

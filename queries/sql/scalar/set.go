@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"leat/codecs"
-	"leat/queries/sql/jsonb"
+	"leat/queries/sql/internal/jsonb"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )

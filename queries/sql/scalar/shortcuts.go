@@ -7,7 +7,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/queries/expr"
-	"leat/queries/sql/pgpattern"
+	"leat/queries/sql/internal/pgpattern"
 )
 
 // shortcut returns one call in place of two nested ones whose intermediate result would have to be allocated. It

@@ -2,8 +2,8 @@ package scalar
 
 import (
 	"leat/codecs"
+	"leat/queries/sql/internal/tochar"
 	"leat/queries/sql/sqltype"
-	"leat/queries/sql/tochar"
 )
 
 const templateWork = 128

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"leat/codecs"
-	"leat/queries/sql/jsonb"
+	"leat/queries/sql/internal/jsonb"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltime"
 )

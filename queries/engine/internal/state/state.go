@@ -1,0 +1,120 @@
+package state
+
+import (
+	"context"
+
+	"leat/dataflow"
+	"leat/dataflow/crew"
+	"leat/internal/feature"
+	"leat/log"
+	"leat/log/bus"
+	"leat/operators/aggregates"
+	"leat/queries/engine/internal/epochstore"
+	"leat/queries/node/statebudget"
+	"leat/queries/plan"
+	"leat/queries/stored/checkpoint"
+)
+
+// Config is what the state needs from its job.
+type Config struct {
+	Plan    *plan.Plan
+	Topics  Topics
+	Logs    *epochstore.Store
+	Account *statebudget.Account
+	Version feature.Source // the cluster's feature version, which determines the kinds of state that may spill
+	// HoldCopy acquires the on-disk store for evicted keyed state. It returns nil if all state has to fit in memory.
+	HoldCopy func() Copy
+	IsBehind func() bool // reports whether the job has unread records, or the operators have pending output
+	// Transient is true if no job will resume from this job's checkpoints. Keyed state is then not saved.
+	Transient bool
+}
+
+// Options holds sizes in bytes. engine.Options documents them and supplies their defaults.
+type Options struct {
+	MemoryLimit  int64 // the memory limit for all state of the query
+	KeyedMemory  int64 // the memory limit for keyed state that can spill; 0 if that state has no separate limit
+	ReadBytes    int
+	ChunkBytes   int
+	LogBytes     int64
+	RewriteBytes int64
+}
+
+// env holds what Keyed, Limits and stateLog share.
+type env struct {
+	Config
+	options       Options
+	graph         *dataflow.Graph
+	crew          *crew.Crew
+	spilledValues []*aggregates.SpilledValues // per-operator spill storage for aggregates such as array_agg
+}
+
+// State is the state of a job's operators. Only the job's goroutine may use it.
+type State struct {
+	Keyed  Keyed
+	Limits Limits
+
+	env env
+	log stateLog
+}
+
+// New returns a State without operators. Only Keyed.Close may be called before Open.
+func New(c Config) *State {
+	s := &State{env: env{Config: c}}
+	s.Keyed.env = &s.env
+	s.Limits = Limits{env: &s.env, keyed: &s.Keyed}
+	s.log = stateLog{env: &s.env, keyed: &s.Keyed}
+	return s
+}
+
+// Open attaches s to a newly built pipeline whose operators are empty. It discards any previous state.
+func (s *State) Open(built *plan.Pipeline, workers *crew.Crew, o Options) {
+	s.env.graph, s.env.spilledValues, s.env.crew, s.env.options = built.Graph, built.SpilledValues, workers, o
+	s.Keyed.open()
+	s.Keyed.FollowVersion()
+	s.env.Account.SetLimit(s.Limits.memoryLimit())
+}
+
+// Restore loads the state of the last durable checkpoint into the operators, and opens the operators. The caller must
+// first have called epochstore.Store.FindStateEnd.
+func (s *State) Restore(ctx context.Context) error {
+	e := &s.env
+	r := restorer{store: e.Logs, topics: e.Topics, keyed: &s.Keyed, apply: e.graph.Restore, readBytes: e.options.ReadBytes}
+	if err := r.run(ctx); err != nil {
+		return err
+	}
+	s.log.resume(r.uncommitted)
+	if err := e.graph.Open(); err != nil {
+		return err
+	}
+	s.Limits.noteRestored()
+	return nil
+}
+
+// Snapshot saves the state's changes, and records the resulting log offsets in the checkpoint cp. The caller must
+// commit the returned transaction together with that checkpoint.
+func (s *State) Snapshot(ctx context.Context, cp *checkpoint.Checkpoint) (bus.Txn, error) {
+	return s.log.snapshot(ctx, cp)
+}
+
+// Spill prepares for Keyed.Evict by converting large window, session and join state to keyed state. The canEvict result
+// reports whether there is any keyed state to evict. If needsCommit is true, the job must commit an epoch before it
+// evicts.
+func (s *State) Spill() (canEvict, needsCommit bool, err error) {
+	k := &s.Keyed
+	spilled, err := k.spill()
+	if err != nil {
+		return false, false, err
+	}
+	s.log.needsFull = s.log.needsFull || spilled
+	return spilled || k.logged || k.migrates(), spilled || k.ChangedBytes() > 0 || !k.logged, nil
+}
+
+// NeedsCommit reports whether the state needs an epoch commit even without new input, for example to continue a log
+// compaction.
+func (s *State) NeedsCommit() bool { return s.log.compacting || s.Keyed.needsCommit() }
+
+// BufferBytes returns the size of the snapshot buffers, which FreeBuffers releases.
+func (s *State) BufferBytes() int { return cap(s.Keyed.block.Bytes) + cap(s.log.memory) }
+
+// FreeBuffers frees the buffers that are kept for the next snapshot.
+func (s *State) FreeBuffers() { s.log.memory, s.Keyed.block = nil, log.Block{} }

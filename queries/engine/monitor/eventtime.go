@@ -1,0 +1,166 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"leat/dataflow"
+	"leat/internal/howto"
+	"leat/queries/engine/activity"
+	"leat/queries/plan"
+	"leat/queries/spec"
+	"leat/queries/spec/advice"
+)
+
+// backlogMs is the age from which unread records count as a backlog. Under load there are always some newer ones.
+const backlogMs = 2000
+
+// The seconds since 1970 of the years 2001 to 2286 lie in this range. As milliseconds they are early in 1970.
+const leastSeconds, mostSeconds = 1e9, 1e10
+
+// eventTime explains why rows wait for the watermark. ok is false if none do.
+func (p *Progress) eventTime() (w Wait, ok bool) {
+	waits, span := p.Plan.Waits()
+	if !waits || p.Completed || !p.HasState || p.Plan.EmitsEarly() && p.Rows.Waiting == 0 ||
+		p.Plan.PairsOnArrival && p.Plan.HasOnlyInnerJoins() {
+		return w, false
+	}
+	slowest, highest := p.slowest()
+	if slowest == nil {
+		return w, false
+	}
+	source := slowest.Source
+	if slowest.LagMs >= backlogMs {
+		return reading(slowest.Lag), true
+	}
+	if theirs, ok := p.writer(source); ok {
+		if remedy := p.WriterRemedy(); theirs.Reason == noRowsCaughtUp && remedy != "" {
+			theirs = holdWait(p.Subject, activity.Hold{Query: source.Writer.Name})
+			theirs.Advice = remedy
+		}
+		return theirs, true
+	}
+	newest := int64(highest.Plus(source.WatermarkDelay()))
+	switch {
+	case p.Rows.Late > 0 && p.wrongClock() != nil:
+		return p.late(), true
+	case p.Rows.Out == 0 && newest >= leastSeconds && newest < mostSeconds:
+		return Wait{noRowsTimeUnit, fmt.Sprintf("event time has only reached %s, so the records seem to have seconds, "+
+			"and not milliseconds", spec.InstantText(newest)),
+			p.AddToSource(source.Topic, advice.Set("event_time_unit", "s"))}, true
+	case slowest.Transaction != nil:
+		w = *slowest.Transaction
+	case source.FollowsLogTime():
+		w = logTimeWait(source)
+	case source.IdleTimeout > 0 && !source.IdleAdvance && slices.ContainsFunc(p.Plan.Sources, followsLogTime):
+		w = p.needsIdleAdvance(source.Topic)
+	case slowest.Guided || slowest.Watermark == dataflow.MinTime ||
+		!slowest.Idle && slowest.Lag == 0 && highest.Minus(span) > slowest.Watermark:
+		w = holdWait(p.Subject, activity.Hold{Topic: source.Topic, Partition: slowest.Number, Watermark: slowest.Watermark,
+			IdleMs: source.IdleTimeout, Guided: slowest.Guided})
+		if p.needsRemedy(slowest) {
+			w.Advice = p.Remedy()
+		}
+	default:
+		w = p.needsNewerRecord(slowest, highest.Plus(span))
+	}
+	if p.ShowsOpen {
+		w.Advice += "; " + howto.ShowOpenWindows.For(p.Name) + " shows the open windows"
+	}
+	return w, true
+}
+
+// logTimeWait explains that rows need no further record to come out.
+func logTimeWait(source *plan.Source) Wait {
+	advice := "rows come by themselves when they are complete, because the watermark follows the clock"
+	if delay := source.WatermarkDelay(); delay > 0 {
+		advice += " at a distance of " + spec.FormatDuration(delay)
+	}
+	return Wait{noRowsWatermark, "rows wait for the clock to pass the end of their windows", advice}
+}
+
+func followsLogTime(s plan.Source) bool { return s.FollowsLogTime() }
+
+// needsIdleAdvance explains that an idle topic holds back another one that follows the log time.
+func (p *Progress) needsIdleAdvance(topic string) Wait {
+	option := idleOptions(true)
+	change := fmt.Sprintf(`add %s next to each "idle_timeout" with %s`, p.Spell(option...), p.Edit())
+	if p.IsSQL {
+		change = "run " + p.Alter(option, topic)
+	}
+	return Wait{noRowsWatermark, fmt.Sprintf("rows wait for a newer record in topic %q", topic),
+		"to let the clock move its event time on, " + change}
+}
+
+// needsRemedy reports whether Progress.Remedy is the advice for a partition that holds the watermark. A query that has
+// written rows gets advice that keeps its state instead.
+func (p *Progress) needsRemedy(slowest *Partition) bool {
+	return p.Rows.Out == 0 && slowest.Source.IdleTimeout == 0 && slowest.Source.Writer == nil
+}
+
+// slowest returns the partition that holds the watermark of the query, and the highest watermark of any partition. The
+// partition is nil if rows wait for none.
+func (p *Progress) slowest() (slowest *Partition, highest dataflow.Time) {
+	highest = dataflow.MinTime
+	var following *Partition
+	for i := range p.Partitions {
+		part := &p.Partitions[i]
+		if part.Source.Apart || part.Source.UntilEnd && part.Lag == 0 && part.Transaction == nil {
+			continue
+		}
+		if part.Source.FollowsLogTime() && part.Transaction == nil && part.LagMs < backlogMs {
+			following = part // its watermark moves as soon as a row needs that
+			continue
+		}
+		highest = max(highest, part.Watermark)
+		if slowest == nil || slowest.Idle && !part.Idle || slowest.Idle == part.Idle && part.Watermark < slowest.Watermark {
+			slowest = part
+		}
+	}
+	return cmp.Or(slowest, following), highest
+}
+
+// needsNewerRecord explains that no record has passed the end of the open windows. All of their rows are written when
+// the watermark has reached due.
+func (p *Progress) needsNewerRecord(slowest *Partition, due dataflow.Time) Wait {
+	w := Wait{Reason: noRowsWatermark, Message: fmt.Sprintf("rows wait for event time to pass, and the records of topic "+
+		"%q have only moved the watermark to %s", slowest.Source.Topic, spec.InstantText(int64(slowest.Watermark)))}
+	if delay := slowest.Source.WatermarkDelay(); delay > 0 {
+		w.Message += fmt.Sprintf(`, which "max_out_of_orderness" and "allowed_lateness" keep %s behind the newest one`,
+			spec.FormatDuration(delay))
+	}
+	sources, topics := p.Plan.Sources, streams(p.Plan)
+	where := p.Source(topics...)
+	if len(sources) > 1 && p.TablesOf(topics...) == nil {
+		where = "each source that reads a topic"
+	}
+	// Old event times are those of a file or a backfill, which has an end. A rebuild has to read the same records again.
+	historic := int64(due) < p.Now.UnixMilli()-futureMs && !slices.ContainsFunc(sources, func(s plan.Source) bool {
+		return s.Start.Kind == spec.StartLatest || s.EventTime < 0 && !s.Apart
+	})
+	idle := idleOptions(!slices.ContainsFunc(sources, func(s plan.Source) bool {
+		return s.IdleTimeout == 0 && s.Writer == nil
+	}))
+	needsRecords := func(s plan.Source) bool {
+		return !s.IdleAdvance && !s.Apart && !s.Static && s.Writer == nil && !s.FollowsLogTime()
+	}
+	switch {
+	case !slices.ContainsFunc(sources, needsRecords):
+		w.Advice = fmt.Sprintf("the rows come by themselves, because event time goes on with the clock after %s without "+
+			"a record", spec.FormatDuration(slowest.Source.IdleTimeout))
+	case historic && p.IsSQL:
+		w.Advice = "add a newer row; if none will come, run " + closeAll(p.Subject, topics)
+	case historic:
+		w.Advice = fmt.Sprintf(`produce a newer record; if none will come, add "until": "end" to %s with %s`,
+			where, p.Rebuild())
+	case p.needsRemedy(slowest) || slices.ContainsFunc(sources, hasMaxDelay):
+		w.Advice = p.Remedy()
+	case p.IsSQL:
+		w.Advice = "add a newer row; to let the clock move event time on, run " + p.Alter(idle, topics...)
+	default:
+		w.Advice = fmt.Sprintf("produce a newer record; to let the clock move event time on, add %s to %s with %s",
+			p.Spell(idle...), where, p.Edit())
+	}
+	return w
+}

@@ -1,0 +1,218 @@
+package change
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/usertext"
+	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/engine/monitor"
+	"leat/queries/manage/authz"
+	"leat/queries/plan"
+	"leat/queries/sink"
+	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/sqlcatalog"
+)
+
+// compiler plans specs that are new, edited or recompiled. It resolves their names against the current topics, tables
+// and queries. It changes nothing, and is safe for concurrent use. Jobs do not run these plans: a job gets its plan
+// from catalogue.Catalogue.Compile, which uses the definitions stored with the query.
+type compiler struct {
+	topics    engine.Topics
+	docs      Documents
+	catalogue *catalogue.Catalogue
+	version   feature.Source
+	formats   plan.Formats
+	kinds     sink.Kinds
+	driver    func(to *sink.Target) sink.Driver
+	tables    *sqlcatalog.Catalog
+	writers   plan.WriterCheck
+	brokers   brokers
+	planned   plannedTables // simulated changes of source tables; nil outside a DryRun
+}
+
+// names returns the base environment for name resolution, which callers extend. pins lists the record formats and
+// schema versions stored with the query; nil selects the current formats. schemasOf is an allowlist of topic name
+// prefixes: the query may use only the schemas of matching topics. A nil list allows all schemas.
+func (c *compiler) names(ctx context.Context, pins, schemasOf []string) plan.Names {
+	return plan.Names{
+		Topics: c.topics, Formats: c.formats, SinkKinds: c.kinds, Pins: pins, SchemasOf: schemasOf,
+		Tables: c.currentTables(ctx), History: formatHistory{c.topics, c.catalogue}, Brokers: c.brokers,
+	}
+}
+
+// currentTables returns the current definitions of the source tables.
+func (c *compiler) currentTables(ctx context.Context) spec.SourceTables {
+	present := c.catalogue.SourceTables(ctx)
+	if len(c.planned) > 0 {
+		return dryRunTables{c.planned, present}
+	}
+	return present
+}
+
+// resolver returns a queryResolver, which finds the upstream queries that a spec names.
+func (c *compiler) resolver(ctx context.Context) queryResolver {
+	return queryResolver{c.topics, c.catalogue, ctx}
+}
+
+// currentNames returns the name resolution environment for planning a spec or an SQL statement against the current
+// topics, tables and queries.
+func (c *compiler) currentNames(ctx context.Context) plan.Names {
+	names := c.names(ctx, nil, authz.SchemasOf(ctx))
+	names.Others, names.PresentRows = c.resolver(ctx), c.catalogue
+	names.SQLTables = c.tables.Resolver(ctx, names)
+	return names
+}
+
+// planner05 is the version of the SQL planner in release 0.5. New queries use it until the whole cluster supports
+// feature.LaterPlanners.
+const planner05 = 1
+
+// newNames returns the name resolution environment for planning a new spec. It also lets the planner sample the latest
+// records of the inputs, which may reveal mistakes in the spec.
+func (c *compiler) newNames(ctx context.Context) plan.Names {
+	names := c.currentNames(ctx)
+	version := c.version.Get()
+	names.Joins06 = !version.Has(feature.PairsOnArrival)
+	if !version.Has(feature.ExactRecords) {
+		names.Records06 = true
+		// Create the resolver again, because the Records06 compatibility flag affects the columns of topics.
+		names.SQLTables = c.tables.Resolver(ctx, names)
+	}
+	names.Records, names.Sinks, names.Writers = c.topics, sinkCheck{c.catalogue, c.driver}, c.writers
+	if !version.Has(feature.LaterPlanners) {
+		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner05)
+	}
+	return names
+}
+
+// sinkCheck implements sinkbind.TargetCheck.
+type sinkCheck struct {
+	catalogue *catalogue.Catalogue
+	driver    func(to *sink.Target) sink.Driver
+}
+
+func (c sinkCheck) Check(query string, to sink.Target) error {
+	var before []sink.Target
+	if q, err := c.catalogue.Find(query); err == nil {
+		for i := range q.Sinks {
+			before = append(before, q.Sinks[i].Target)
+		}
+	}
+	return c.driver(&to).Check(&to, before)
+}
+
+// editedTables returns the resolver of SQL table names to use when q is edited; text is the new spec. The tables and
+// columns that are stored with q keep their types. If the edit changes the SQL, other tables and columns are looked up
+// in the current catalogue.
+func (c *compiler) editedTables(
+	ctx context.Context, names plan.Names, q *catalogue.Query, text []byte,
+) sqltable.Resolver {
+	if slices.ContainsFunc(spec.ChangedMembers(q.Spec, text), func(m string) bool { return m == "sql" || m == "with" }) {
+		return q.SQL.Extended(c.tables.Resolver(ctx, names))
+	}
+	return q.SQL
+}
+
+// compileLatest compiles the spec in body, after waiting until this node sees all topics, schemas and records that were
+// acknowledged before the call. A query stores the schema versions and other facts used to plan it, so a stale read
+// would have a lasting effect.
+func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, []byte, spec.Warnings, error) {
+	if err := c.topics.Barrier(ctx, bus.MetaShard); err != nil {
+		return nil, nil, nil, fmt.Errorf("wait for the log to catch up: %w", err)
+	}
+	return c.compile(ctx, body)
+}
+
+// compile plans the spec in body, which may have comments. text is that spec without comments and white space.
+func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text []byte, w spec.Warnings, err error) {
+	body = usertext.PlainJSON(body)
+	if err := authz.CheckNewSpec(ctx, body, c.kinds); err != nil {
+		return nil, nil, nil, err
+	}
+	// Read the cluster version before compiling. If the cluster is upgraded meanwhile, the plan's features are then
+	// still checked against the older version.
+	version := c.version.Get()
+	names := c.newNames(ctx)
+	p, w, problems := names.Compile(ctx, body)
+	if len(problems) > 0 {
+		return nil, nil, nil, problems.Fault()
+	}
+	if err := version.Require(p.Features()...); err != nil {
+		return nil, nil, nil, err
+	}
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, body); err != nil {
+		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)
+	}
+	for _, writer := range monitor.WritersByEventTime(ctx, c.catalogue, p) {
+		w = append(w, names.WriterWarnings(ctx, writer)...)
+	}
+	return p, compact.Bytes(), append(w, c.catalogue.Warnings04(ctx, p)...), nil
+}
+
+// versionOf returns the catalogue.Version to store for a spec. text is the compacted spec, and p is its plan. The
+// caller sets ID, Text, Shard and Formats.
+func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v catalogue.Version, err error) {
+	v = catalogue.Version{
+		Spec: text, Zones: p.Zones(), SchemasOf: authz.SchemasOf(ctx), Reads: p.Reads(), Tables: p.SourceTables(),
+		StatefulNodes: p.StatefulNodes(), SQL: p.SQLPins(),
+	}
+	v.SetSemantics(p)
+	if v.KeySubjects, err = p.KeySubjects(ctx); err != nil {
+		return v, err
+	}
+	v.LabelsSeen, err = c.labelsSeen(ctx, p)
+	return v, err
+}
+
+// revalidate recompiles the spec in body inside a catalogue transaction. The transaction then conflicts with concurrent
+// changes to the spec's upstream queries and SQL declarations. p is the plan compiled before the transaction;
+// revalidate returns it unchanged if it cannot be stale. sequence is the catalogue's change counter, read before p was
+// compiled.
+func (c *compiler) revalidate(ctx context.Context, p *plan.Plan, body []byte, sequence uint64) (*plan.Plan, error) {
+	if p.Reads() == nil && (p.SQLPins() == nil || sequence == c.catalogue.Sequence()) {
+		return p, nil
+	}
+	p, _, _, err := c.compile(ctx, body)
+	if err != nil {
+		return nil, err
+	}
+	return p, c.checkRebuildsOfWriters(ctx, p, body)
+}
+
+// checkRebuildsOfWriters checks the spec in body, whose plan is p, against the upstream queries that are being rebuilt.
+// It returns an error if the spec would not compile with the new version of such a query.
+func (c *compiler) checkRebuildsOfWriters(ctx context.Context, p *plan.Plan, body []byte) error {
+	for i, w := range p.Reads() {
+		q, err := c.catalogue.Find(w.Name)
+		if err != nil {
+			return err
+		}
+		if q.Rebuild == nil {
+			continue
+		}
+		next, _, err := describe(ctx, c.catalogue, q.Rebuild)
+		if err != nil {
+			continue // the new version cannot run, so it will never become current
+		}
+		names := c.names(ctx, nil, authz.SchemasOf(ctx))
+		names.Others = spec.Pinned(slices.Replace(slices.Clone(p.Reads()), i, i+1, *next))
+		names.SQLTables = p.SQLPins().WithWriter(next)
+		if _, _, problems := names.Compile(ctx, body); len(problems) > 0 {
+			for k := range problems {
+				problems[k].Message += `; that holds for the new spec with which query "` + w.Name + `" is being rebuilt`
+			}
+			return problems.Fault()
+		}
+	}
+	return nil
+}

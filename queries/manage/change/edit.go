@@ -1,0 +1,160 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/howto"
+	"leat/log/bus"
+	"leat/queries/plan"
+	"leat/queries/plan/tablechange"
+	"leat/queries/sink"
+	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
+)
+
+// Edit replaces the spec of a query, and keeps its state, results and sinks. The new spec processes the rows after the
+// last committed epoch. If the query already has this spec, Edit updates only the spec's comments and white space,
+// leaves the job running, and returns existing == true.
+//
+// Errors have a fault.Kind. Besides errors in the spec, Edit returns NotFound "unknown_query", and Conflict
+// "state_incompatible" if the query cannot keep its state with the new spec. The error's detail "differences" then
+// lists JSON pointers to the incompatible parts of the spec.
+func (ed *editor) Edit(
+	ctx context.Context, body []byte,
+) (name string, warnings spec.Warnings, existing bool, err error) {
+	next, text, warnings, err := ed.compiler.compileLatest(ctx, body)
+	if err != nil {
+		return ed.handleResend(ctx, resendEdit, body, err)
+	}
+	ended, oldRows := false, spec.Warnings(nil)
+	err = ed.catalogue.Alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if existing = len(spec.ChangedMembers(q.Spec, text)) == 0; existing && q.Rebuild == nil {
+			return putText(t, q, body)
+		}
+		e := ed.withoutRebuild(t, q)
+		if !existing {
+			if err := ed.edit(ctx, q, &e, text); err != nil {
+				return true, err
+			}
+			if err := ed.readerGuard.editReaders(ctx, t, catalogue.Parse(e, ed.kinds)); err != nil {
+				return true, err
+			}
+		}
+		e.Text = originalText(body)
+		ended, oldRows = q.Rebuild != nil, oldRowsWarning(q, catalogue.Parse(e, ed.kinds))
+		return false, catalogue.Put(t, e)
+	})
+	if err != nil {
+		return "", nil, false, err
+	}
+	if ended {
+		warnings = append(warnings, "this edit has ended the rebuild of the query")
+	}
+	return next.Name, append(warnings, oldRows...), existing, nil
+}
+
+// oldRowsWarning returns a warning if an edit adds output fields that the existing rows of the view will not have.
+func oldRowsWarning(old, edited *catalogue.Query) spec.Warnings {
+	added := fieldsMissingInOldRows(old, edited)
+	if added == nil {
+		return nil
+	}
+	return spec.Warnings{fmt.Sprintf(`the rows that were written before this edit stay in the view, and have `+
+		`no %s: %s computes them again`, spec.QuotedList(added), howto.RebuildQuery.For(old.Name))}
+}
+
+// fieldsMissingInOldRows returns the output fields that an edit adds and that the view's existing rows will lack. It
+// returns nil for an aggregation whose groups never expire, because such a query emits all its rows again.
+func fieldsMissingInOldRows(old, edited *catalogue.Query) (added []string) {
+	if old.Parsed == nil || edited.Parsed == nil || old.Parsed.Rows.Members == nil || !edited.Parsed.Rows.HasView() ||
+		edited.Parsed.Groups().Endless() {
+		return nil
+	}
+	for _, name := range edited.Parsed.Rows.Members {
+		if !slices.Contains(old.Parsed.Rows.Members, name) {
+			added = append(added, name)
+		}
+	}
+	return added
+}
+
+// putText stores body as the user's original text, with its comments and white space, in the newest version of q. The
+// spec itself stays the same. It reports whether the text is unchanged, in which case it stores nothing.
+func putText(t *bus.Txn, q *catalogue.Query, body []byte) (unchanged bool, err error) {
+	e := q.Entry
+	of := &e.Version
+	if e.Rebuild != nil {
+		next := *e.Rebuild
+		e.Rebuild, of = &next, &next
+	}
+	text := originalText(body)
+	if text == of.Text {
+		return true, nil
+	}
+	of.Text = text
+	return false, catalogue.Put(t, e)
+}
+
+// edit updates e, the catalogue entry of q, with the new spec in text. It returns an error if q cannot keep its state.
+// If edit sets a field that the state depends on, catalogue.Version.WithSpecOf must copy that field too.
+func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
+	saved, _, err := checkpoint.Load(ed.docs, q.Shard, q.ID)
+	if err != nil {
+		return err
+	}
+	if saved.Completed {
+		return fault.New(fault.Conflict, codeIncompatible,
+			"the query is completed and reads nothing more: %s runs it again", howto.RebuildWithSpec.For(q.Name))
+	}
+	old, err := ed.catalogue.Compile(ctx, q)
+	if err != nil {
+		return err
+	}
+	// The query continues to use the schemas that it was created with.
+	names := ed.compiler.names(ctx, q.Formats, q.SchemasOf)
+	names.Zones, names.Columns, names.Semantics = q.Zones, old.Columns(), q.Semantics()
+	names.Others = pinnedResolver{q.Reads, ed.compiler.resolver(ctx)}
+	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
+	names.SQLTables = ed.compiler.editedTables(ctx, names, q, text)
+	next, _, problems := names.Compile(ctx, text)
+	if len(problems) > 0 {
+		return problems.Fault()
+	}
+	// The state may hold buffered changes that have not been emitted yet. If the query has an emit interval, assume
+	// that it does, because the job may buffer more changes before it stops.
+	mayHoldChanges := saved.HoldsChanges() || old.ChangesEveryMs > 0
+	if bad := plan.Incompatible(old, next, mayHoldChanges); len(bad) > 0 {
+		return fault.New(fault.Conflict, codeIncompatible,
+			"the state of the query does not fit the new spec because of %s: %s computes it anew",
+			strings.Join(bad, ", "), howto.RebuildWithSpec.For(q.Name)).With("differences", bad)
+	}
+	// A node of release 0.6 may drop rows if it resends a webhook batch after the "batch" option was edited. So such an
+	// edit requires that all nodes have been upgraded.
+	if !slices.EqualFunc(old.Sinks, next.Sinks, sameBatch) {
+		if err := ed.compiler.version.Get().Require(feature.WebhookBatchEdits); err != nil {
+			return fault.New(fault.Conflict, codeIncompatible, "%v", err).With("differences", []string{"/sink"})
+		}
+	}
+	if err := ed.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
+		return err
+	}
+	if e.LabelsSeen, err = ed.compiler.editedLabelsSeen(ctx, q, old, next); err != nil {
+		return err
+	}
+	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()
+	e.Reads, e.Tables = next.Reads(), next.SourceTables()
+	if e.StateNumbers == nil && e.StatefulNodes == nil {
+		e.StateNumbers, err = old.StateNumbers()
+	}
+	return err
+}
+
+func sameBatch(a, b sink.Sink) bool { return a.Settings["batch"] == b.Settings["batch"] }
+
+const codeIncompatible = "state_incompatible"

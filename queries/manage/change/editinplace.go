@@ -1,0 +1,94 @@
+package change
+
+import (
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/spec/sqltable"
+	"leat/queries/stored/catalogue"
+)
+
+// FromNow says whether a Redefinition may apply a new spec to future records only, and keep the rows that the old spec
+// has produced.
+type FromNow uint8
+
+// The values of FromNow.
+const (
+	// FromNowUnavailable rebuilds the query. The user's command has no option to apply the spec to new records only.
+	FromNowUnavailable FromNow = iota
+	// FromNowOffered rebuilds the query. The user's command has an option to apply the spec to new records only, but the
+	// user did not set it. If the rebuild is refused, the error suggests that option where it would work.
+	FromNowOffered
+	// FromNowRequested keeps the existing rows, and applies the spec to new records only. The query is rebuilt only if it
+	// cannot be edited in place.
+	FromNowRequested
+)
+
+// editInPlace tries to replace q's spec without a rebuild, and returns the resulting catalogue entry. text is the new
+// spec. sameRows is true if the old and the new spec compute the same rows. ok is false if q has to be rebuilt instead.
+func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e catalogue.Entry, ok bool, err error) {
+	if !sameRows && c.change.FromNow == FromNowUnavailable {
+		return e, false, nil
+	}
+	var readers bus.Txn
+	e, compatible, err := c.planEdit(q, text, &readers)
+	switch requested := c.change.FromNow == FromNowRequested; {
+	case !sameRows && !requested:
+		c.rootEditable = compatible
+		// Ignore err: the edit was only a trial, to find out whether to suggest it to the user.
+		return e, false, nil
+	case compatible:
+		c.txn.Puts = append(c.txn.Puts, readers.Puts...)
+		c.result.Warnings = append(c.result.Warnings, oldRowsWarning(q, q.WithEntry(e))...)
+	case requested && err == nil:
+		c.warn(fmt.Sprintf("the change cannot apply from now on, so %q is computed again", q.Name))
+	}
+	return e, compatible, err
+}
+
+// planEdit returns the catalogue entry that q would have after an in-place edit to the spec in text. It adds the
+// updated entries of the downstream queries to t. The boolean result is false if q or a dependent is incompatible with
+// the edit and needs a rebuild.
+func (c *cascade) planEdit(
+	q *catalogue.Query, text []byte, t *bus.Txn,
+) (e catalogue.Entry, compatible bool, err error) {
+	e = q.Entry
+	if q.Rebuild != nil || c.compiler.tables.Outdated(q) != "" {
+		return e, false, nil
+	}
+	if err = c.editor.edit(c.ctx, q, &e, text); err == nil {
+		err = c.editor.readerGuard.editReaders(c.ctx, t, q.WithEntry(e))
+	}
+	if err == nil {
+		compatible, err = c.editSuitsDependents(q, q.WithEntry(e))
+	}
+	// These errors only mean that an edit is impossible, for example because the new spec does not match the schemas
+	// stored with q. A rebuild may still work.
+	if fault.KindOf(err) == fault.Conflict || isRefusal(err) {
+		return e, false, nil
+	}
+	return e, compatible, err
+}
+
+// editSuitsDependents reports whether the views and queries whose SQL refers to q stay correct after an edit of q. An
+// edit does not resolve their column references again. So if q has such dependents, the names and types of its columns
+// must stay the same.
+func (c *cascade) editSuitsDependents(q, edited *catalogue.Query) (bool, error) {
+	views, err := c.compiler.tables.ViewsMentioning(q.Name)
+	if err != nil || views == nil && c.dependencies.QueriesNaming(q.Name) == nil {
+		return err == nil, err
+	}
+	before, _, err := describe(c.ctx, c.catalogue, q)
+	if err != nil {
+		return false, err
+	}
+	after, _, err := describe(c.ctx, c.catalogue, edited)
+	if err != nil {
+		return false, err
+	}
+	sameColumn := func(a, b sqltable.Column) bool { return a.Name == b.Name && a.Type == b.Type }
+	return slices.EqualFunc(sqltable.OfResults(sqltable.Query, before).Columns,
+		sqltable.OfResults(sqltable.Query, after).Columns, sameColumn), nil
+}

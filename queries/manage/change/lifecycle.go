@@ -1,0 +1,183 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/internal/howto"
+	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/manage/authz"
+	"leat/queries/manage/internal/runner"
+	"leat/queries/results/sweep"
+	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/storedfailure"
+)
+
+// lifecycle pauses, resumes and restarts queries without changing their specs. It only updates the catalogue; the
+// runner then starts or stops the jobs, and a method may wait for that. It is safe for concurrent use.
+type lifecycle struct {
+	compiler   *compiler
+	runs       runner.Runs
+	statuses   Statuses
+	topics     engine.Topics
+	docs       Documents
+	catalogue  *catalogue.Catalogue
+	losses     sweep.Losses
+	placer     *placer
+	runsNoJobs bool // true in dry-run mode; see NewDryRun
+}
+
+// Pause stops the job of a query until Resume is called, even if the node restarts. Nothing is lost: the query
+// continues from its last committed epoch. When Pause returns without an error, the job on this node has ended. Pausing
+// a paused query has no effect.
+//
+// Errors have a fault.Kind: NotFound "unknown_query", or an error from writing the catalogue.
+func (lc *lifecycle) Pause(ctx context.Context, name string) error {
+	paused, err := lc.setPaused(ctx, "pause", name, true)
+	if err != nil {
+		return err
+	}
+	for _, q := range paused.Jobs() {
+		if r := lc.runs.Find(q.ID); r != nil && err == nil {
+			err = lc.waitPaused(ctx, name, r)
+		}
+	}
+	return err
+}
+
+// waitPaused waits until r, a running job of the paused query, has ended.
+func (lc *lifecycle) waitPaused(ctx context.Context, name string, r *runner.Run) error {
+	for {
+		changed := lc.catalogue.Changed()
+		if q, err := lc.catalogue.Find(name); err != nil || !q.Paused || !q.Has(r.Query().ID) {
+			return nil // another caller has resumed, replaced or deleted the query
+		}
+		select {
+		case <-r.Gone():
+			return nil
+		case <-changed:
+		case <-ctx.Done():
+			return fault.New(fault.Timeout, "unknown_outcome", "query %q is paused, and its job has not ended yet",
+				name)
+		}
+	}
+}
+
+// Resume continues a paused query, or retries a failed query from its last committed epoch. It has no effect on a query
+// in any other state.
+//
+// If a query failed because unread records were deleted, continuing would skip those records. Resume continues such a
+// query only after an explicit Pause. A retried Resume request therefore never loses rows.
+func (lc *lifecycle) Resume(ctx context.Context, name string) error {
+	_, err := lc.setPaused(ctx, "resume", name, false)
+	return err
+}
+
+// ResumeWarnings returns a warning if Resume would not retry the failed query, because records were deleted before the
+// query read them.
+func (lc *lifecycle) ResumeWarnings(name string) spec.Warnings {
+	q, err := lc.catalogue.Find(name)
+	if err != nil || q.Paused || !slices.ContainsFunc(q.Jobs(), lc.lacksRecords) {
+		return nil
+	}
+	return spec.Warnings{fmt.Sprintf(`nothing is resumed, because records were deleted before the query or its rebuild `+
+		`read them; to continue without them, run %s and %s`, howto.PauseQuery.For(name), howto.ResumeQuery.For(name))}
+}
+
+// mayRetry reports whether q has a failed job that is safe to retry. A retry is unsafe if a job of q failed because
+// unread records were deleted.
+func (lc *lifecycle) mayRetry(q *catalogue.Query) bool {
+	return slices.ContainsFunc(q.Jobs(), lc.statuses.HasFailed) && !slices.ContainsFunc(q.Jobs(), lc.lacksRecords)
+}
+
+// lacksRecords reports whether the job of v has failed because unread records were deleted, and has not been resumed
+// since.
+func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
+	if r := lc.runs.Find(v.ID); r != nil { // ask the local job, which may not have stored its failure yet
+		_, err := r.State()
+		return err != nil && fault.KindOf(err) == fault.OutOfRange && r.Query().Resumes == v.Resumes
+	}
+	saved, _, err := checkpoint.Load(lc.docs, v.Shard, v.ID)
+	if err != nil {
+		return false
+	}
+	// The error is safe to ignore. A query whose failure status cannot be loaded does not count as failed, so Resume does
+	// not retry it.
+	failed, _ := storedfailure.Load(lc.docs, v, saved.Generation)
+	return failed.Deleted && failed.Resumes == v.Resumes
+}
+
+// setPaused pauses or resumes a query, and returns the query as it was before.
+func (lc *lifecycle) setPaused(
+	ctx context.Context, verb, name string, paused bool,
+) (before *catalogue.Query, err error) {
+	err = lc.catalogue.Alter(ctx, verb, name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		before = q
+		if q.Paused == paused && (paused || !lc.mayRetry(q)) {
+			return true, nil
+		}
+		e := q.Entry
+		t.Frees = paused // a query can be paused even if the disk is full
+		e.Paused = paused
+		if !paused {
+			if err := authz.CheckStart(ctx, q); err != nil {
+				return true, err
+			}
+			e.Resumes, e.Crashes = e.Resumes+1, e.Crashes.Resumed()
+		}
+		return false, catalogue.Put(t, e)
+	})
+	return before, err
+}
+
+// Restart runs a query again from the start position in its spec, with empty state. The offsets of its results start
+// again at 0. A rebuild in progress restarts too. The node is chosen as for a new query: by load, or with OnNode.
+//
+// The old logs are deleted asynchronously. If the query has a sink, the old results are kept until the sweep has
+// deleted the stale keys from the sink's target.
+func (lc *lifecycle) Restart(ctx context.Context, name string) error {
+	restart := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if err := authz.CheckStart(ctx, q); err != nil {
+			return true, err
+		}
+		e := q.Entry
+		e.Discarded = lc.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
+		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted, e.Truncated = nil, nil, "", nil, true, nil
+		if err := lc.compiler.refreshDependencies(authz.Unrestricted(ctx), q, &e.Version); err != nil {
+			return true, err
+		}
+		e.RestartSemantics()
+		e.ID, e.StateNumbers, e.Columns, e.Paused = ids.Next(), nil, nil, false
+		var err error
+		if e.Shard, err = lc.placer.shardFor(ctx, name); err != nil {
+			return true, err
+		}
+		if e.Rebuild == nil {
+			return false, catalogue.Put(t, e)
+		}
+		next := *e.Rebuild
+		// The rebuild needs a new ID too, because its ID must be greater than that of the current version.
+		next.ID, next.Shard, e.Rebuild = ids.Next(), e.Shard, &next
+		lc.catalogue.PutCleanup(t, q.Rebuild)
+		return false, catalogue.Put(t, e)
+	}
+	return lc.catalogue.Alter(ctx, "restart", name, restart)
+}
+
+// RestartWarnings says which rows would be lost if the query were restarted now. It returns nil if it cannot find the
+// query, because Restart reports that error.
+func (lc *lifecycle) RestartWarnings(ctx context.Context, name string) spec.Warnings {
+	if lc.topics.Barrier(ctx, bus.MetaShard) != nil {
+		return nil
+	}
+	q, err := lc.catalogue.Find(name)
+	if err != nil {
+		return nil
+	}
+	return lc.losses.Warnings(q, q)
+}

@@ -1,0 +1,175 @@
+package change
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"leat/internal/howto"
+	"leat/log/bus"
+	"leat/queries/output"
+	"leat/queries/plan"
+	"leat/queries/plan/tablechange"
+	"leat/queries/results"
+	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+)
+
+// A rebuild runs a new version of a query beside the current one, with its own logs and state. It uses the same shard,
+// unless the caller requests another node with OnNode. A rebuild has three phases. Each is a transaction, and any
+// amount of time may pass between them:
+//
+//	Rebuild   puts the new version into the catalogue, so that its job starts
+//	replace   makes the new version current once it has caught up; the job of the old version is stopped
+//	Retire    records the end offsets of the old logs; consumers then continue in the logs of the new version
+//
+// The editor performs the first phase, and the rebuilder the other two. Afterwards, package sweep deletes the stale
+// keys from the target of a keyed sink.
+
+// Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
+// continues to run until the new one has caught up. The spec may be the one that the query already has.
+//
+// The warnings say which rows the rebuild would lose. Deployment scripts resend unchanged specs, so an unchanged spec
+// does not start a rebuild that would lose rows, unless ctx comes from AllowingLoss.
+//
+// If a rebuild with the same spec is in progress, it continues, and existing is true. If that rebuild has failed, it is
+// restarted. Sending the spec of the current version cancels a rebuild in progress, unless source tables have changed
+// since. If no rebuild is in progress after the call, one of the warnings satisfies SaysNotRebuilt.
+//
+// Errors have a fault.Kind. Besides errors in the spec, Rebuild returns NotFound "unknown_query", and Conflict
+// "query_has_readers" if the spec would break a downstream query.
+func (ed *editor) Rebuild(
+	ctx context.Context, body []byte,
+) (name string, warnings spec.Warnings, existing bool, err error) {
+	sequence := ed.catalogue.Sequence()
+	next, text, warnings, err := ed.compiler.compileLatest(ctx, body)
+	if err != nil {
+		return ed.handleResend(ctx, resendRebuild, body, err)
+	}
+	name = next.Name
+	var losses spec.Warnings
+	err = ed.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		losses = nil
+		isNext := func(v *catalogue.Query) bool {
+			return spec.Differences(v.Spec, text) == nil && !ed.isOutdated(ctx, v, next)
+		}
+		building := ed.rebuildOf(q)
+		builds := building != nil && isNext(building) && ed.placer.onRequestedNode(ctx, building) &&
+			!corrects04(ctx, next, building)
+		if existing = builds && !ed.statuses.HasFailed(building); existing {
+			return putText(t, q, body)
+		}
+		shard, err := ed.placer.shardOfRebuild(ctx, q)
+		if err != nil {
+			return true, err
+		}
+		e := ed.withoutRebuild(t, q)
+		if q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) != nil && isNext(q) && shard == q.Shard {
+			e.Text, losses = originalText(body), spec.Warnings{rebuildCancelled}
+		} else {
+			v, next, err := ed.newVersion(ctx, next, text, body, sequence)
+			if err != nil {
+				return true, err
+			}
+			v.ID, v.Shard, e.Rebuild = ids.Next(), shard, &v
+			built := q.WithVersion(*e.Rebuild, catalogue.Building)
+			if err := ed.readerGuard.checkReadersFit(ctx, built); err != nil {
+				return true, err
+			}
+			if warning := ed.reasonToKeep(ctx, q, built, next); warning != "" {
+				e.Rebuild, losses, existing = nil, spec.Warnings{warning}, true
+				if spec.Differences(q.Spec, text) == nil {
+					e.Text = originalText(body)
+				}
+				return q.Rebuild == nil && e.Text == q.Text, catalogue.Put(t, e)
+			}
+			losses = slices.Concat(ed.losses.Warnings(q, built), retypedSince04(ctx, ed.catalogue, q, next),
+				ed.compiler.formerLabels(ctx, q, next))
+			if q.Paused {
+				losses = append(losses, "the query is paused, so the rebuild waits until it is resumed")
+			}
+		}
+		return false, catalogue.Put(t, e)
+	})
+	if err != nil {
+		return "", nil, false, err
+	}
+	return name, append(warnings, losses...), existing, nil
+}
+
+type allowLossKey struct{}
+
+// AllowingLoss returns a context in which Rebuild starts a rebuild that may lose rows, even if the spec is unchanged.
+func AllowingLoss(ctx context.Context) context.Context {
+	return context.WithValue(ctx, allowLossKey{}, true)
+}
+
+// reasonToKeep returns a warning if q should keep its current version instead of being rebuilt as newVersion, because
+// the spec is unchanged and a rebuild would lose rows. Otherwise it returns "". newPlan is the plan of newVersion.
+func (ed *editor) reasonToKeep(ctx context.Context, q, newVersion *catalogue.Query, newPlan *plan.Plan) string {
+	hasSpec := func(v *catalogue.Query) bool {
+		return v != nil && spec.Differences(spec.Reworded(v.Spec, newVersion.Spec), newVersion.Spec) == nil
+	}
+	if ctx.Value(allowLossKey{}) != nil || !hasSpec(q) || hasSpec(q.Rebuild) {
+		return ""
+	}
+	losses, lacksRecords := ed.losses.WithReaders(q, newVersion)
+	// A different shard means that the caller asks to move the query, and is not merely resending its spec.
+	moves := newVersion.Shard != q.Shard
+	if len(losses) == 0 || moves && !lacksRecords || corrects04(ctx, newPlan, q) {
+		return ""
+	}
+	if p, err := ed.catalogue.Compile(ctx, q); err == nil && ed.tablesHaveChanged(ctx, p) {
+		return "" // q was stopped by a change to a source table, and can continue only after a rebuild
+	}
+	return notRebuilt + ", because the spec is unchanged and a rebuild may lose or repeat rows: " +
+		strings.Join(losses, "; ") + "; to rebuild it anyway, add " + howto.AllowLoss
+}
+
+const (
+	notRebuilt       = "nothing is rebuilt"
+	rebuildCancelled = notRebuilt + ": the query already runs with this spec, so its rebuild with another is cancelled"
+)
+
+// SaysNotRebuilt reports whether warning is one of Rebuild's "nothing is rebuilt" warnings. Such a warning means that
+// no rebuild is in progress.
+func SaysNotRebuilt(warning string) bool { return strings.HasPrefix(warning, notRebuilt) }
+
+// isOutdated reports whether rebuilding version v with the same spec would change its keys, types or enum labels.
+// newPlan is a freshly compiled plan for that spec.
+func (ed *editor) isOutdated(ctx context.Context, v *catalogue.Query, newPlan *plan.Plan) bool {
+	if v.Tables == nil && v.SQL == nil && v.Reads == nil {
+		return false
+	}
+	p, err := ed.catalogue.Compile(ctx, v)
+	return err == nil && (ed.tablesHaveChanged(ctx, p) || p.TablesDiffer(newPlan))
+}
+
+// tablesHaveChanged reports whether a migration of a source table has changed keys, column types or enum labels that p
+// relies on.
+func (ed *editor) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
+	// Ignore the error: a source table whose definition cannot be loaded counts as unchanged.
+	present, _ := p.PresentTables(ed.compiler.currentTables(ctx))
+	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped
+}
+
+// rebuildOf returns the new version of q's unfinished rebuild, or nil if there is none. A rebuild is unfinished until
+// the old version's logs are closed. The result is q.Rebuild before q switches to the new version, and q afterwards.
+func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
+	parts, err := results.PartsOf(ed.docs, q, output.Results)
+	if q.Rebuild == nil && err == nil && parts.Last().Topic != output.Results.Topic(q.ID) {
+		return q
+	}
+	return q.Rebuild
+}
+
+// withoutRebuild returns the catalogue entry of q with any rebuild in progress cancelled. It adds the cleanup of the
+// cancelled version to transaction t.
+func (ed *editor) withoutRebuild(t *bus.Txn, q *catalogue.Query) catalogue.Entry {
+	e := q.Entry
+	e.Rebuild = nil
+	if q.Rebuild != nil {
+		ed.catalogue.PutCleanup(t, q.Rebuild)
+	}
+	return e
+}

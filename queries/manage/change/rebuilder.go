@@ -1,0 +1,209 @@
+package change
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/manage/status"
+	"leat/queries/node/supervisor"
+	"leat/queries/sink"
+	"leat/queries/sink/remote"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
+)
+
+// rebuilder advances the rebuilds whose new versions run on this node; rebuild.go lists the phases. When a query has
+// been rebuilt or restarted, the rebuilder also starts a rebuild of each query that reads it. Only the goroutine of
+// runRebuilds uses a rebuilder.
+type rebuilder struct {
+	compiler      *compiler
+	statuses      Statuses
+	follower      *tableFollower
+	tablesChanged <-chan struct{} // signals that a job is blocked because a source table has changed
+	node          supervisor.Node
+	topics        engine.Topics
+	docs          Documents
+	catalogue     *catalogue.Catalogue
+}
+
+// rebuildPollInterval is the interval between two checks whether a rebuild has caught up.
+const rebuildPollInterval = 250 * time.Millisecond
+
+// stepTimeout limits each call of advanceRebuild, so that a rebuild whose shard has no quorum does not block the other
+// rebuilds.
+const stepTimeout = 5 * time.Second
+
+// runRebuilds advances all rebuilds until ctx ends.
+func (rb *rebuilder) runRebuilds(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed, moved := rb.catalogue.Changed(), rb.node.LeadersChanged()
+		var poll <-chan time.Time
+		list, _ := rb.catalogue.All() // safe to ignore: the runner logs undecodable catalogue entries
+		for _, q := range list {
+			if !rb.node.Leads(newest(q).Shard) {
+				// Another node runs the rebuild, but this node may still run the current version's job. If a table change has
+				// blocked that job, followTables adds advice for the user to the job's status.
+				if rb.node.Leads(q.Shard) {
+					_, _ = rb.follower.followTables(ctx, q)
+					poll = rb.node.Clock.After(rebuildPollInterval)
+				}
+				continue
+			}
+			done, err := rb.advanceRebuild(ctx, q)
+			if err != nil && ctx.Err() == nil && fault.KindOf(err) != fault.Conflict {
+				rb.node.Logger.Warn("queries: a rebuild is tried again", "query", q.Name, "err", err)
+			}
+			if !done || err != nil {
+				poll = rb.node.Clock.After(rebuildPollInterval)
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-moved:
+		case <-rb.tablesChanged:
+		case <-poll:
+		}
+	}
+}
+
+// advanceRebuild starts, completes or cleans up after a rebuild of q, whichever is due. It returns true if nothing is
+// left to do, so that the caller need not poll.
+func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (done bool, err error) {
+	ctx, stop := context.WithTimeout(ctx, stepTimeout)
+	defer stop()
+	for i, v := range q.Earlier {
+		saved, _, err := checkpoint.Load(rb.docs, v.Shard, v.ID)
+		if err == nil && saved.Ends == nil {
+			err = rb.retire(ctx, v, q.Earlier[:i+1])
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	if started, err := rb.followWriters(ctx, q); started || err != nil {
+		return false, err
+	}
+	if changed, err := rb.follower.followTables(ctx, q); changed || err != nil {
+		return false, err
+	}
+	if q.Rebuild == nil || q.Paused || rb.follower.blockedMonitor(q.Rebuild) != nil {
+		return true, nil
+	}
+	ready, err := rb.rebuildHasCaughtUp(q)
+	if err != nil || !ready {
+		return false, err
+	}
+	return false, rb.replace(ctx, q)
+}
+
+// retire closes the logs of version v, which a rebuild has replaced. It first fences off the sinks of the query
+// versions in sinkVersions, so that those sinks cannot append more rejected rows to v's dead-letter log.
+func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sinkVersions []*catalogue.Query) error {
+	for _, from := range sinkVersions {
+		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
+			continue
+		}
+		if err := remote.Retire(ctx, rb.docs, from.Shard, from.ID, v.ID); err != nil {
+			return err
+		}
+	}
+	return engine.Retire(ctx, rb.topics, rb.docs, v.Shard, v.ID)
+}
+
+// rebuildHasCaughtUp reports whether the new version of q is ready to replace the current one. In each input partition,
+// the new version must lag by at most a second, or have read at least as far as the current version. It must also have
+// emitted the results for all records that it has read.
+//
+// An open producer transaction hides the records after it from the job. If the transaction was already open when the
+// rebuild began, that backlog may be of any size, so the partition counts as lagging. Later transactions are ignored,
+// because a busy topic always has one open.
+func (rb *rebuilder) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
+	next, err := rb.statuses.StatusOf(q.Rebuild, true)
+	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 || next.CatchingUp != nil || next.Draining {
+		return false, err
+	}
+	now, err := rb.statuses.StatusOf(q, false)
+	if err != nil {
+		return false, err
+	}
+	entry, err := rb.docs.Doc(bus.MetaShard, catalogue.EntryPrefix+q.Name)
+	if err != nil {
+		return false, err
+	}
+	for _, p := range next.Partitions {
+		withheld := p.HeldBy != nil && p.HeldBy.StartedMs <= entry.UpdatedMs
+		read := slices.ContainsFunc(now.Partitions, func(other status.PartitionStatus) bool {
+			return other.Topic == p.Topic && other.Partition == p.Partition && other.Offset <= p.Offset
+		})
+		if !read && (withheld || p.Lag > 0 && p.LagMs > time.Second.Milliseconds()) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// replace makes the rebuilt version of q its current version.
+func (rb *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
+	err := rb.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		now, err := rb.catalogue.Find(q.Name)
+		if fault.KindOf(err) == fault.NotFound {
+			return true, nil
+		}
+		if err != nil || now.Paused || now.Rebuild == nil || now.Rebuild.ID != q.Rebuild.ID {
+			return true, err
+		}
+		e := now.Entry
+		e.Run = cmp.Or(e.Run, e.ID)
+		old := e.Version
+		old.Text = "" // only the text of the current spec is ever shown
+		e.Earlier = append(slices.Clone(e.Earlier), old)
+		for i := range e.Earlier {
+			e.Earlier[i].Sweep = cmp.Or(e.Earlier[i].Sweep, catalogue.SweepDue)
+		}
+		e.Discarded = rb.catalogue.KeepForSweep(t, now.Rebuild, now.Discarded)
+		e.Version, e.Rebuild = *e.Rebuild, nil
+		return false, catalogue.Put(t, e)
+	})
+	if err != nil {
+		return fmt.Errorf("replace query %q by its new version: %w", q.Name, err)
+	}
+	return nil
+}
+
+// followWriters starts a rebuild of q with the same spec if an upstream query has been rebuilt or restarted, or if a
+// table that q reads has been truncated. A rebuild in progress is restarted.
+func (rb *rebuilder) followWriters(ctx context.Context, q *catalogue.Query) (started bool, err error) {
+	if writer, err := rb.catalogue.Outdated(newest(q)); writer == "" && newest(q).Truncated == nil {
+		return false, err
+	}
+	return true, rb.startRebuild(ctx, q)
+}
+
+// startRebuild starts a rebuild of q with its newest spec, compiled against the current upstream queries and tables.
+func (rb *rebuilder) startRebuild(ctx context.Context, q *catalogue.Query) error {
+	return rb.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+		now, err := rb.catalogue.Find(q.Name)
+		if err != nil || now.Revision != q.Revision {
+			// q was modified concurrently, so store nothing. The rebuilder will notice the modification and examine q again.
+			return true, nil
+		}
+		v := newest(now)
+		next := successor(v, ids.Next())
+		if err := rb.compiler.refreshDependencies(ctx, v, next); err != nil {
+			return true, err
+		}
+		e := now.Entry
+		e.Rebuild = next
+		if now.Rebuild != nil {
+			rb.catalogue.PutCleanup(t, now.Rebuild)
+		}
+		return false, catalogue.Put(t, e)
+	})
+}

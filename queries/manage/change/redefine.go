@@ -1,0 +1,238 @@
+package change
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+
+	"leat/internal/feature"
+	"leat/internal/usertext"
+	"leat/log/bus"
+	"leat/queries/manage/authz"
+	"leat/queries/manage/internal/dependencies"
+	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/catalogue"
+)
+
+// An existing view must give the same rows as a new view would under the current definitions. So changing a definition
+// also changes the queries that depend on it:
+//
+//  1. The change is applied to an in-memory simulation of the catalogue. Each dependent is planned there, in
+//     dependency order; see cascade.go.
+//  2. If a dependent would break or lose rows, the change is refused. If Redefinition.Lenient is set, that dependent
+//     keeps the old definition instead.
+//  3. One transaction stores the definition and starts the rebuilds of the direct dependents. Each query further
+//     downstream is rebuilt later, once its upstream queries have switched to their new versions; see
+//     rebuilder.followWriters.
+//
+// The transaction conflicts with every other change of the catalogue, so it cannot miss a dependent that is created
+// concurrently. Repeating a change starts only the rebuilds that are missing or have failed.
+
+// Redefinition is a change of a table, a view or a query. Exactly one of Declare, Spec and Erase is set.
+type Redefinition struct {
+	Name string
+	// Declare returns the new declaration of a table or a view. Its argument is the existing declaration, or nil. Unless
+	// Replace is set, Name must not be in use. Declare and Erase are called again if the catalogue transaction is retried.
+	Declare func(present *sqltable.Definition) (*sqltable.Definition, error)
+	Replace bool
+	// Check is an optional precondition for Declare: an error aborts the change. Check is called inside each attempt of
+	// the catalogue transaction, so the catalogue cannot change between the check and the transaction's commit.
+	Check func() error
+	// Spec is the new spec of an existing query.
+	Spec []byte
+	// Erase deletes the records of Topic. Redefine calls it after checking the effect on the queries that read Topic.
+	Erase func() error
+	Topic string
+
+	// Lenient makes the change succeed even if a dependent would break or cannot be rebuilt. The result then has a
+	// warning about that dependent.
+	Lenient bool
+	// AllowLoss permits a rebuild that would lose rows, or write duplicates to a sink.
+	AllowLoss bool
+	// FromNow says whether the new Spec may be applied to future records only, which avoids a rebuild.
+	FromNow FromNow
+}
+
+// Redefined is the result of a Redefinition. Its lists are in dependency order, and name only queries that the caller
+// may read.
+type Redefined struct {
+	Rebuilt []string // the names of the queries that are rebuilt because of the redefinition
+	// Awaited lists the queries that must switch to their new versions before the change is complete. It includes all of
+	// Rebuilt, and any affected query whose rebuild was already in progress.
+	Awaited  []string
+	Warnings spec.Warnings
+}
+
+// redefiner changes definitions together with their dependents. It has no state of its own.
+type redefiner struct {
+	editor       *editor
+	compiler     *compiler
+	catalogue    *catalogue.Catalogue
+	dependencies *dependencies.Graph
+	statuses     Statuses
+}
+
+// Redefine changes a definition and starts the rebuilds that the change requires. It does not wait for them; Rebuilding
+// reports which are still pending. Errors have a fault.Kind or a SQLSTATE: DependentObjectsStillExist if a dependent
+// would break, and ObjectNotInPrerequisiteState if a dependent would lose rows.
+func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result Redefined, err error) {
+	var replaced, declared *sqltable.Definition // the declaration that is replaced, and the new one
+	erased := false
+	prepare := func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
+		c := &cascade{redefiner: r, ctx: ctx, change: &change, txn: t, ids: ids}
+		switch {
+		case change.Declare != nil:
+			if replaced, declared, err = r.declare(ctx, &change, replaced, declared); err == nil {
+				err = c.declare(declared, replaced == nil)
+			}
+		case change.Spec != nil:
+			err = c.replaceSpec()
+		default:
+			if err = c.run(); err == nil {
+				erased, err = true, change.Erase()
+			}
+		}
+		result = c.result
+		return len(t.Puts) == 0, err
+	}
+	if change.Erase != nil {
+		if err = r.catalogue.ChangeSlowly(ctx, prepare); err != nil && erased {
+			err = sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "records of %q may have been deleted, but its "+
+				"materialized views may still have their rows: %s", change.Name, errorMessage(err)).
+				WithHint("Repeat the statement.")
+		}
+		return result, err
+	}
+	// Preparing a declaration may create its topic. Do that before the transaction, which blocks other changes.
+	if change.Declare != nil {
+		if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil {
+			return result, err
+		}
+		if replaced, declared, err = r.declare(ctx, &change, nil, nil); err != nil {
+			return result, err
+		}
+	}
+	err = r.catalogue.Change(ctx, prepare)
+	return result, err
+}
+
+// declare returns the existing declaration of change.Name, and the new declaration to store. On a retry, replaced and
+// declared are the results of the previous call; on the first call they are nil. declare returns those cached results
+// if the existing declaration has not changed since.
+func (r *redefiner) declare(
+	ctx context.Context, change *Redefinition, replaced, declared *sqltable.Definition,
+) (present, next *sqltable.Definition, err error) {
+	if change.Replace {
+		present, err = r.compiler.tables.Declaration(ctx, change.Name)
+	}
+	if err != nil || declared != nil && bytes.Equal(bus.EncodeDoc(present), bus.EncodeDoc(replaced)) {
+		return replaced, declared, err
+	}
+	if next, err = change.Declare(present); err != nil {
+		return present, nil, err
+	}
+	if present == nil {
+		next = new(*next)
+		next.CanonicalKeys = next.NeedsCanonicalKeys() && r.compiler.version.Has(feature.CanonicalKeys)
+	}
+	if next.Bindings != nil && !r.compiler.version.Has(feature.ViewBindings) {
+		next = new(*next)
+		next.Bindings = nil
+	}
+	if err := r.compiler.version.Get().Require(next.Features()...); err != nil {
+		return present, nil, err
+	}
+	next, err = r.compiler.tables.Prepare(ctx, r.compiler.currentNames(ctx), next, change.Replace)
+	return present, next, err
+}
+
+// declare stores declaration d and updates its dependents. isNew is true if d replaces no declaration.
+func (c *cascade) declare(d *sqltable.Definition, isNew bool) error {
+	if c.change.Check != nil {
+		if err := c.change.Check(); err != nil {
+			return err
+		}
+	}
+	if err := c.compiler.tables.Put(c.txn, d, c.change.Replace); err != nil {
+		return err
+	}
+	_, isTopic := c.compiler.topics.Topic(d.Name)
+	if isNew && (!isTopic || d.MadeTopic != 0) && c.queriesWithCaseMismatch(d.Name) == nil {
+		return nil // no query can depend on a name that was unused
+	}
+	return c.run()
+}
+
+// replaceSpec gives a query a new spec, and updates its dependents.
+func (c *cascade) replaceSpec() error {
+	body := c.change.Spec
+	q, err := c.catalogue.Find(c.change.Name)
+	if err != nil {
+		return err
+	}
+	if err := authz.CheckQuery(c.ctx, q); err != nil {
+		return err
+	}
+	var compact bytes.Buffer
+	if reader, root := spec.NewReader(usertext.PlainJSON(body)); root == nil || reader.Found() > 0 ||
+		json.Compact(&compact, usertext.PlainJSON(body)) != nil {
+		_, _, _, err := c.compiler.compile(c.ctx, body) // the spec is malformed; compile it to get a detailed error
+		return err
+	}
+	e, err := c.entryWithSpec(q, compact.Bytes())
+	if err != nil {
+		return err
+	}
+	cmp.Or(e.Rebuild, &e.Version).Text = originalText(body)
+	// An incremented Resumes counter marks an in-place edit. Such an edit needs no rebuild, and has already updated q's
+	// downstream queries.
+	if e.Resumes != q.Resumes {
+		return catalogue.Put(c.txn, e)
+	}
+	c.root, c.rootChanged = q.WithEntry(e), !bytes.Equal(bus.EncodeDoc(e), bus.EncodeDoc(q.Entry))
+	return c.run()
+}
+
+// entryWithSpec returns the catalogue entry of q with text as its newest spec. The entry includes a new rebuild only if
+// the existing state cannot be kept.
+func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.Entry, err error) {
+	reworded := func(v *catalogue.Query) (_ []byte, same bool) {
+		own := spec.Reworded(v.Spec, text)
+		return own, spec.Differences(own, text) == nil
+	}
+	if own, same := reworded(newest(q)); same {
+		e = q.Entry
+		if e.Rebuild != nil {
+			e.Rebuild = new(*e.Rebuild)
+		}
+		cmp.Or(e.Rebuild, &e.Version).Spec = own
+		return e, nil
+	}
+	e = c.editor.withoutRebuild(c.txn, q)
+	own, same := reworded(q)
+	if same { // the edit reverts to the current version's spec, so just cancel any rebuild in progress
+		e.Spec = own
+		return e, nil
+	}
+	next, text, warnings, err := c.compiler.compile(c.ctx, c.change.Spec)
+	if err == nil {
+		err = c.compiler.checkRebuildsOfWriters(c.ctx, next, text)
+	}
+	if err != nil {
+		return e, err
+	}
+	c.result.Warnings = warnings
+	if e, ok := c.withNewNames(q, text); ok {
+		return e, nil
+	}
+	if edited, ok, err := c.editInPlace(q, text, spec.DiffersInLimits(own, text)); ok || err != nil {
+		return edited, err
+	}
+	v, err := c.compiler.versionOf(c.ctx, next, text)
+	v.ID, v.Shard = c.ids.Next(), q.Shard
+	e.Rebuild, c.rootPlan = &v, next
+	return e, err
+}

@@ -1,0 +1,130 @@
+package change
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/log/bus"
+	"leat/queries/manage/authz"
+	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+)
+
+// Rename changes the name of a query. The caller has to validate the new name. The query's versions keep their IDs, and
+// thus their state, results and sink positions. Downstream queries keep running too.
+//
+// SQL text is not rewritten, so the caller has to replace the statements that use the old name. Until then,
+// non-materialized views that use the old name do not work.
+func (ed *editor) Rename(ctx context.Context, from, to string) error {
+	if err := ed.compiler.version.Get().Require(feature.RenamedQueries); err != nil {
+		// Not all nodes support renaming yet. Return a permanent error, so that callers do not keep retrying.
+		return fault.New(fault.Conflict, codeIncompatible, "%v", err)
+	}
+	return ed.catalogue.Alter(ctx, "rename", from, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if _, err := ed.catalogue.Find(to); fault.KindOf(err) != fault.NotFound {
+			return true, cmp.Or[error](err, fault.New(fault.Conflict, "query_exists", "there is a query %q", to))
+		}
+		readers, err := ed.catalogue.Readers(from)
+		if err = cmp.Or(err, authz.CheckQuery(ctx, q), authz.CheckName(ctx, to)); err != nil {
+			return true, err
+		}
+		n := nameChange{from: from, to: to, first: cmp.Or(q.FirstName, from)}
+		for _, reader := range readers {
+			e := n.entry(reader.Entry)
+			if err := cmp.Or(ed.checkContinues(ctx, reader, e), catalogue.Put(t, e)); err != nil {
+				return true, err
+			}
+		}
+		e := n.entry(q.Entry)
+		e.Name, e.FirstName, e.Claim = to, n.first, ed.nameClaim(ctx, to)
+		t.Deletes = []string{catalogue.EntryPrefix + from}
+		return false, cmp.Or(ed.checkContinues(ctx, q, e), catalogue.Put(t, e))
+	})
+}
+
+// checkContinues checks that the jobs of q can keep their state if newEntry becomes q's catalogue entry. It also
+// returns an error if the caller may not change q.
+func (ed *editor) checkContinues(ctx context.Context, q *catalogue.Query, newEntry catalogue.Entry) error {
+	if authz.CheckQuery(ctx, q) != nil {
+		return fault.New(fault.Forbidden, "forbidden", "a query that the token does not cover reads it")
+	}
+	for _, v := range q.WithEntry(newEntry).Jobs() {
+		p, err := ed.catalogue.Compile(ctx, v)
+		if err == nil {
+			_, err = p.StateNumbers()
+		}
+		if fault.Retryable(err) {
+			return err
+		}
+		if err != nil {
+			return fault.New(fault.Conflict, codeIncompatible, "query %q could not continue: %v", q.Name, err)
+		}
+	}
+	return nil
+}
+
+// IsReproducible reports whether q has no sink, and q and its dependents can be recomputed without losing rows.
+func (ed *editor) IsReproducible(q *catalogue.Query) bool {
+	all, err := ed.catalogue.WithDependents([]string{q.Name})
+	loses := func(v *catalogue.Query) bool { return ed.losses.Of(v, v, "") != "" }
+	return err == nil && len(q.Sinks) == 0 && !slices.ContainsFunc(all, loses)
+}
+
+// nameChange renames a query within catalogue entries: its own entry, and those of its downstream queries. The field
+// first is the name with which the query was originally created.
+type nameChange struct{ from, to, first string }
+
+func (n nameChange) entry(e catalogue.Entry) catalogue.Entry {
+	e.Version, e.Earlier, e.Discarded = n.version(e.Version), n.versions(e.Earlier), n.versions(e.Discarded)
+	if e.Rebuild != nil {
+		e.Rebuild = new(n.version(*e.Rebuild))
+	}
+	return e
+}
+
+func (n nameChange) versions(list []catalogue.Version) (renamed []catalogue.Version) {
+	for _, v := range list {
+		renamed = append(renamed, n.version(v))
+	}
+	return renamed
+}
+
+func (n nameChange) version(v catalogue.Version) catalogue.Version {
+	v.Spec = spec.Renamed(v.Spec, n.from, n.to)
+	v.Text = string(spec.Renamed([]byte(v.Text), n.from, n.to))
+	v.SQL = v.SQL.WithRenamed(n.from, n.to)
+	v.Reads = slices.Clone(v.Reads)
+	for i := range v.Reads {
+		if w := &v.Reads[i]; w.Name == n.from {
+			w.Name, w.FirstName = n.to, n.first
+		}
+	}
+	return v
+}
+
+// withNewNames updates q's catalogue entry without a rebuild, and returns the result. This is possible only if the new
+// spec (text) merely replaces the old names of renamed upstream queries in the SQL. Otherwise ok is false.
+func (c *cascade) withNewNames(q *catalogue.Query, text []byte) (e catalogue.Entry, ok bool) {
+	if q.Rebuild != nil || q.SQL.OldNames() == nil || !slices.Equal(spec.ChangedMembers(q.Spec, text), []string{"sql"}) {
+		return e, false
+	}
+	e = q.Entry
+	e.Spec, e.SQL = text, q.SQL.WithNewNames(c.resolvesToQuery)
+	old, errOld := c.catalogue.Compile(c.ctx, q)
+	p, err := c.catalogue.Compile(c.ctx, q.WithEntry(e))
+	if errOld != nil || err != nil || !p.ComputesLike(old) {
+		return e, false
+	}
+	e.SQL = p.SQLPins()
+	return e, true
+}
+
+// resolvesToQuery reports whether SQL resolves name to a query, and not to a declaration or a topic.
+func (c *cascade) resolvesToQuery(name string) bool {
+	q, err := c.catalogue.Find(name)
+	topic, isTopic := c.compiler.topics.Topic(name)
+	return err == nil && !c.compiler.tables.IsDeclared(name) && (!isTopic || q.WinsName(topic))
+}

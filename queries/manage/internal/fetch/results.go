@@ -1,0 +1,120 @@
+// Package fetch serves the results, late rows and dead letters of a query by offset, and lets clients wait for more.
+package fetch
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"leat/internal/fault"
+	"leat/internal/memory"
+	"leat/log"
+	"leat/queries/manage/internal/runner"
+	"leat/queries/manage/status"
+	"leat/queries/output"
+	"leat/queries/results"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
+)
+
+// Topics is the replicated log. Its errors have a fault.Kind.
+type Topics interface {
+	results.Topics
+	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
+}
+
+// Config configures a Fetcher.
+type Config struct {
+	Topics    Topics
+	Docs      catalogue.Documents
+	Catalogue *catalogue.Catalogue
+	Runs      runner.Runs
+	// Status returns the status of a query version; see status.Reader.StatusOf.
+	Status func(q *catalogue.Query, withAges bool) (status.Status, error)
+	// Watch tells the job of query version v that a client is waiting for results.
+	Watch func(ctx context.Context, v *catalogue.Query)
+}
+
+// Fetcher reads the logs that queries write. It is safe for concurrent use.
+type Fetcher struct{ config Config }
+
+// New returns a Fetcher.
+func New(c Config) *Fetcher { return &Fetcher{config: c} }
+
+// Rows returns rows of a query's results, late rows or dead letters. They count in meter, see results.ReadLog.
+func (f *Fetcher) Rows(
+	name string, of output.Log, offset log.Offset, limit int, meter memory.Meter,
+) (results.Rows, error) {
+	q, err := f.config.Catalogue.Find(name)
+	if err != nil {
+		return results.Rows{}, err
+	}
+	// Read the status before the rows. A checkpoint is committed atomically with its rows, so the rows read below are
+	// at least as recent as the status.
+	s, err := f.config.Status(q, false)
+	if err != nil {
+		return results.Rows{}, err
+	}
+	parts, err := results.PartsOf(f.config.Docs, q, of)
+	if err != nil {
+		return results.Rows{}, err
+	}
+	rows, err := results.Read(f.config.Topics, parts, offset, limit, meter)
+	if err != nil {
+		return rows, err
+	}
+	rows.Run, rows.Changes = cmp.Or(q.Run, q.ID), s.Changes && of == output.Results
+	rows.Keys06 = q.Semantics().Records06
+	for _, p := range s.Partitions {
+		if p.Holds {
+			rows.Watermark = p.Watermark
+		}
+	}
+	if s.State == runner.StateFailed {
+		rows.Stopped = fault.New(fault.Conflict, "query_failed", "query %q has failed: %s", name, s.Error)
+	}
+	if s.State == runner.StateCompleted {
+		last := parts.Last()
+		p, err := f.config.Topics.Partition(of.Topic(q.ID), 0)
+		rows.Complete = last.Topic == of.Topic(q.ID) && (err != nil || rows.Next >= last.Base+p.Next)
+	}
+	return rows, nil
+}
+
+// WaitResults returns a channel that is closed when the query may have a result at or beyond the given offset, or
+// when the query has ended. The channel may be closed spuriously, so callers must check again.
+func (f *Fetcher) WaitResults(name string, offset log.Offset) (<-chan struct{}, error) {
+	q, err := f.config.Catalogue.Find(name)
+	if err != nil {
+		return nil, err
+	}
+	f.config.Watch(context.Background(), q) // Watch has its own timeout
+	changed := f.config.Docs.DocsChanged(q.Shard)
+	parts, err := results.PartsOf(f.config.Docs, q, output.Results)
+	if err != nil {
+		return nil, err
+	}
+	last := parts.Last()
+	// After a rebuild, the newest readable results may still belong to a replaced version, v. In that case, wait until v's
+	// checkpoint records v's final offsets. Only then do the results of the next version become readable.
+	if v := q.WithEarlier()[len(parts)-1]; v.Shard != q.Shard {
+		changed = f.config.Docs.DocsChanged(v.Shard)
+		if saved, _, _ := checkpoint.Load(f.config.Docs, v.Shard, v.ID); saved.Ends != nil {
+			retired := make(chan struct{})
+			close(retired)
+			return retired, nil
+		}
+	}
+	r := f.config.Runs.Find(q.ID)
+	p, err := f.config.Topics.Partition(output.Results.Topic(q.ID), 0)
+	if r == nil || err != nil || r.Context().Err() != nil || last.Topic != output.Results.Topic(q.ID) {
+		return changed, nil // the query has not started yet, or is paused
+	}
+	// If the offset is beyond the end of the log, wake up at the next append.
+	next := max(0, min(offset-last.Base, p.Next))
+	grown, err := f.config.Topics.Wait(output.Results.Topic(q.ID), 0, next)
+	if err != nil {
+		return nil, fmt.Errorf("wait for results: %w", err)
+	}
+	return r.Notify(next, grown), nil
+}

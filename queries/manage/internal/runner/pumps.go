@@ -1,0 +1,144 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/node/supervisor"
+	"leat/queries/output"
+	"leat/queries/sink"
+	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
+)
+
+// startSinks starts one goroutine for each target that the versions of q write to. Each goroutine copies the rows of
+// earlier versions first, so that the target receives all rows in order.
+func (u *Runner) startSinks(r *Run, q *catalogue.Query) {
+	type place struct{ log, target, address string }
+	r.earlier = q.Earlier
+	var order []place
+	sinks := map[place][]catalogue.Sink{}
+	for _, v := range q.WithEarlier() {
+		for _, to := range v.Sinks {
+			at := place{log: string(to.Log), target: to.String(), address: to.Address}
+			if sinks[at] == nil {
+				order = append(order, at)
+			}
+			sinks[at] = append(sinks[at], catalogue.Sink{Version: v, To: to})
+		}
+	}
+	for _, at := range order {
+		r.Go(func(context.Context) { // the sinks keep running after the job has ended
+			if !r.awaitAdmission() {
+				return
+			}
+			for _, s := range sinks[at] {
+				u.pump(r, s)
+			}
+		})
+	}
+}
+
+// pump copies rows to sink s until the run is stopped. For a replaced version, it returns when all rows have been
+// written. A permanent error makes the query fail, unless s belongs to a replaced version.
+func (u *Runner) pump(r *Run, s catalogue.Sink) {
+	v, to := s.Version, s.To
+	end, ok := u.awaitLogEnd(r, s)
+	if !ok || end == 0 {
+		return
+	}
+	config := sink.Config{
+		ID: v.ID, Shard: v.Shard, Sink: to, End: end, Logs: u.topics, Docs: u.docs,
+		DeadLetters: r.query.ID, RunShard: r.query.Shard, FirstName: v.FirstName,
+		Spaces: u.config.Spaces, Driver: u.config.Driver(&to.Target), Name: v.Name,
+		Patience: &sink.Patience{}, Clock: u.node.Clock,
+		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, Keys06: v.Semantics().Records06,
+		Query: sinkQuery{u, s}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,
+		Healthy: func() { r.monitor.SinkWorks(to) },
+		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
+	}
+	u.addSweep(&config, r, v)
+	if to.Log == output.Results {
+		config.Rounds, config.Tables = rounds{u.docs, v}, v.TablesFingerprint()
+		config.Superseded = config.Tables != "" && v.Role == catalogue.Replaced && !v.HasHistory() && u.awaitsSweep(v)
+	}
+	for _, s := range v.Parsed.Topics() {
+		config.Sources = append(config.Sources, s.Topic)
+		// A sink may need the partition count of the input, so wait until the upstream query has created its log.
+		if _, exists := u.topics.Topic(s.Topic); !exists && s.Writer != nil {
+			// The error can be ignored: if the upstream query is gone, the job reports that.
+			_ = u.AwaitWriters(r.Context(), spec.Pinned{*s.Writer})
+		}
+	}
+	r.monitor.SinkWaits(to, nil)
+	defer r.monitor.SinkWorks(to)
+	err := u.node.Retry(r.Context(), supervisor.Attempts{
+		Name: fmt.Sprintf("sink %s of query %q", to, v.Name),
+		Try: func() (progressed bool, err error) {
+			p := sink.New(config)
+			err = p.Run(r.Context())
+			return p.Progressed(), err
+		},
+		// Retry conflicts too. A conflict means that another pump has concurrently stored this sink's progress, or that
+		// something the sink tried to create already exists.
+		Permanent: func(err error) bool { return !fault.Retryable(err) && fault.KindOf(err) != fault.Conflict },
+		Failed: func(err error, backoff time.Duration) time.Duration {
+			if shouldReport(err, backoff) {
+				u.node.Logger.Warn("queries: a sink is tried again", "query", v.Name, "sink", to.String(), "err", err)
+				r.monitor.SinkWaits(to, err)
+			}
+			return max(backoff, config.Patience.Wait)
+		},
+	})
+	if err == nil || r.Context().Err() != nil {
+		return
+	}
+	u.node.Logger.Error("queries: a sink has failed", "query", v.Name, "sink", to.String(), "err", err)
+	if v.Role != catalogue.Replaced {
+		r.end(StateFailed, err) // the query fails even if its job has completed
+		u.recordFailure(r, err)
+		r.Stop()
+	}
+}
+
+// rounds implements sink.Rounds. It uses a version's checkpoint to find the result offset at which the last complete
+// round ends.
+type rounds struct {
+	docs    catalogue.Documents
+	version *catalogue.Query
+}
+
+func (r rounds) Whole() (*log.Offset, error) {
+	return checkpoint.LoadSourceWhole(r.docs, r.version.Shard, r.version.ID)
+}
+
+func (r rounds) Changed() <-chan struct{} { return r.docs.DocsChanged(r.version.Shard) }
+
+// awaitLogEnd waits until the final offset of a replaced version's log is known. For the current version, endOffset is
+// math.MaxInt64. ok is false if the run is stopped first.
+func (u *Runner) awaitLogEnd(r *Run, s catalogue.Sink) (endOffset log.Offset, ok bool) {
+	if s.Version.Role != catalogue.Replaced {
+		return math.MaxInt64, true
+	}
+	for {
+		changed := u.docs.DocsChanged(s.Version.Shard)
+		saved, _, err := checkpoint.Load(u.docs, s.Version.Shard, s.Version.ID)
+		if err != nil {
+			u.node.Logger.Debug("queries: the checkpoint of a replaced version could not be read",
+				"query", r.query.Name, "err", err)
+		} else if saved.Ends != nil {
+			return saved.Ends[s.To.Log], true
+		}
+		select {
+		case <-changed:
+		case <-r.Context().Done():
+			return 0, false
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package runner
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/results"
+	"leat/queries/sink"
+	"leat/queries/stored/catalogue"
+)
+
+// sinkQuery implements sink.Query.
+type sinkQuery struct {
+	runner *Runner
+	catalogue.Sink
+}
+
+func (f sinkQuery) Base() (log.Offset, error) {
+	q, err := f.runner.catalogue.Find(f.Version.Name)
+	if err != nil {
+		return 0, fault.New(fault.Unavailable, "not_ready", "look up the query: %v", err)
+	}
+	parts, err := results.PartsOf(f.runner.docs, q, f.To.Log)
+	if err != nil {
+		return 0, err
+	}
+	for _, part := range parts {
+		if part.Topic == f.To.Log.Topic(f.Version.ID) {
+			return part.Base, nil
+		}
+	}
+	return 0, fault.New(fault.Unavailable, "not_ready", "the earlier versions of the query have not ended yet")
+}
+
+func (f sinkQuery) Earlier() (list []sink.Version) {
+	q, err := f.runner.catalogue.Find(f.Version.Name)
+	if err != nil || !q.Has(f.Version.ID) {
+		return nil // this version no longer exists, so its pump is about to be stopped
+	}
+	for _, v := range q.WithDiscarded() {
+		if v.ID == f.Version.ID {
+			break
+		}
+		at := slices.IndexFunc(v.Sinks, func(to sink.Sink) bool { return to.Log == f.To.Log && to.String() == f.To.String() })
+		if at >= 0 && f.runner.node.HasLeader(v.Shard) {
+			list = append(list, sink.Version{ID: v.ID, Shard: v.Shard, Sink: v.Sinks[at]})
+		}
+	}
+	return list
+}
+
+func (f sinkQuery) Identity(ctx context.Context) (*sink.Identity, error) {
+	p, err := f.runner.catalogue.Compile(ctx, f.Version)
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(p.Sinks, func(to sink.Sink) bool { return to.Log == f.To.Log })
+	return p.Sinks[at].Identity, nil
+}
+
+// sampleTimeout limits how long a file sink waits for sample rows, from which it infers the columns of its first files.
+const sampleTimeout = 10 * time.Second
+
+func (f sinkQuery) Sample(ctx context.Context) []json.RawMessage {
+	ctx, stop := context.WithTimeout(ctx, sampleTimeout)
+	defer stop()
+	rows, err := f.runner.config.Sample(ctx, f.Version.Spec)
+	if err != nil {
+		f.runner.node.Logger.Info("queries: files get their columns without a sample", "query", f.Version.Name, "err", err)
+	}
+	return rows
+}

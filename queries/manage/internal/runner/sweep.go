@@ -1,0 +1,39 @@
+package runner
+
+import (
+	"context"
+
+	"leat/dataflow"
+	"leat/log"
+	"leat/queries/engine"
+	"leat/queries/output"
+	"leat/queries/plan"
+	"leat/queries/results/sweep"
+	"leat/queries/sink"
+	"leat/queries/stored/catalogue"
+)
+
+// addSweep enables sweeps in config, which configures a sink of version v. It does so only if the sink's target is
+// meant to hold exactly the keys of v's view. Otherwise, a key that is missing from the view might not be stale.
+func (u *Runner) addSweep(config *sink.Config, r *Run, v *catalogue.Query) {
+	if config.Sink.Log != output.Results || !v.Sweeps() {
+		return
+	}
+	config.Owner = v.KeyOwner()
+	if v.Role == catalogue.Current {
+		config.Sweeper = &sweep.Sweeper{
+			Node: u.node, Catalogue: u.catalogue, Topics: u.topics, Docs: u.docs, Query: r.query,
+			Settled: r.monitor.Settled, Mirrors: u.config.Mirrors,
+			HighestBefore: func(ctx context.Context, p *plan.Plan, partition int32, from log.Offset) (dataflow.Time, error) {
+				return engine.HighestBefore(ctx, u.topics, u.config.Values(r.Context()), p, partition, from)
+			},
+		}
+	}
+}
+
+// awaitsSweep reports whether a sweep is pending for the given replaced version. The current version's sink will then
+// delete the keys that only the replaced version wrote.
+func (u *Runner) awaitsSweep(earlier *catalogue.Query) bool {
+	q, err := u.catalogue.Find(earlier.Name)
+	return err == nil && q.AwaitsSweep(earlier.ID)
+}

@@ -1,0 +1,256 @@
+// Package manage is the entry point to continuous queries. Its Manager connects the packages that create, run, inspect
+// and delete queries, and offers their calls as one API.
+package manage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/memory"
+	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/manage/change"
+	"leat/queries/manage/internal/cleanup"
+	"leat/queries/manage/internal/dependencies"
+	"leat/queries/manage/internal/fetch"
+	"leat/queries/manage/internal/runner"
+	"leat/queries/manage/internal/shardmove"
+	"leat/queries/manage/preview"
+	"leat/queries/manage/status"
+	"leat/queries/node/localstore"
+	"leat/queries/node/statebudget"
+	"leat/queries/node/supervisor"
+	"leat/queries/plan"
+	"leat/queries/results/retention"
+	"leat/queries/results/snapshot"
+	"leat/queries/results/view"
+	"leat/queries/results/writers"
+	"leat/queries/sink"
+	"leat/queries/sink/topic"
+	"leat/queries/source"
+	"leat/queries/source/mirrors"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/moments"
+	"leat/queries/stored/sqlcatalog"
+)
+
+// ManagerConfig configures a Manager. Topics, Docs, Clock and Owner are required.
+type ManagerConfig struct {
+	Topics Topics
+	Docs   Documents
+	Sinks  topic.Topics    // topics for sinks; nil if no query has one
+	Spaces sink.Namespaces // namespaces for sinks; nil if no query has one
+	Values Values          // namespaces for lookups; nil if no query has one
+	// SinkKinds are the kinds of sinks that specs may name, with their drivers. SinkKinds must be set if any spec has a
+	// "sink" field; otherwise parsing the spec panics.
+	SinkKinds sink.Kinds
+	// Formats are the available record formats; nil if there is only JSON.
+	Formats plan.Formats
+	// Moments finds consistent offsets across topics. If it is nil, views and statements do not align their inputs.
+	Moments moments.Log
+	// Leaders decides which queries run on this node. If it is nil, all queries run here.
+	Leaders supervisor.Leaders
+	// NodeName is the name of this node. Nodes is nil if there are no other nodes.
+	NodeName string
+	Nodes    Nodes
+	// CommitRate limits the number of small epoch commits per second, summed over all queries; see package turns. 0
+	// means no limit.
+	CommitRate int
+	// HasReplica reports whether this node has a replica of a partition. It is nil if the node has all partitions.
+	HasReplica func(topic string, partition int32) bool
+	Clock      engine.Clock
+	Logger     *slog.Logger // nil discards the log
+	// Owner identifies this Manager in the checkpoints of its jobs. It must be unique among all managers ever created,
+	// even across restarts.
+	Owner string
+	// Storage enforces the retention of the logs of queries; nil keeps everything.
+	Storage retention.Storage
+	// Settings returns the settings of a topic, see sqlcatalog.Config. It may be nil.
+	Settings func(topic string) (bus.TopicSettings, error)
+	// Results is the default retention of a query's logs, which a spec may override.
+	Results bus.Retention
+	// Crashes records which queries were catching up when this node crashed, so that a query that keeps crashing the
+	// node can be paused. It may be nil.
+	Crashes runner.CrashLog
+	// HoldCopy returns this node's on-disk copy of a query's keyed state, to which the job can spill; see
+	// engine.Config. If it is nil, all state has to fit in memory.
+	HoldCopy func(id string) engine.Copy
+	// DescribeCopy returns statistics of the copy that HoldCopy returns. It may be nil.
+	DescribeCopy func(id string) status.CopyStatus
+	// Stores holds large views on the local disk. If it is nil, all views have to fit in memory.
+	Stores localstore.Folder
+	// Version reports the cluster's version, which determines the features that may be used. It must be up to date once
+	// Topics.Barrier has returned.
+	Version feature.Source
+	// Confirm waits until this node has applied all acknowledged writes of one shard. It is a narrower form of
+	// Topics.Barrier, and may be nil.
+	Confirm func(ctx context.Context, shard uint64) error
+	// Health reports the shards that this node cannot serve. It is nil if the node always serves all shards.
+	Health status.Health
+	// SourceProgress returns the state and latest cut of the named source. If it is nil, no result is reported as
+	// stale.
+	SourceProgress func(name string) (source.Progress, error)
+	// MirrorSources gives access to the Kafka sources, and is nil if there are none. If it is set, SourceProgress must
+	// be set too.
+	MirrorSources MirrorSources
+	// SourceOrigin describes the origin of a topic that a source fills: the kind of source, its connection, and the
+	// name of the external table or topic. It may be nil.
+	SourceOrigin func(topic string) (kind, connection, name string, ok bool)
+	// ZoneBytes is the size of the blocks of records that a table scan can skip, or 0 for the default. Tests set a
+	// small value.
+	ZoneBytes int32
+	// Options apply to all jobs. They may be zero.
+	Options engine.Options
+	// StateBytes limits the memory for the state of all queries on this node together. A query
+	// that would exceed it fails. 0 means no common limit.
+	StateBytes int64
+	// Memory is the node's memory budget, or nil for no limit.
+	Memory *memory.Budget
+}
+
+// node returns what background work needs to know about this node.
+func (c *ManagerConfig) node() supervisor.Node {
+	return supervisor.Node{Leaders: c.Leaders, Clock: c.Clock, Logger: c.Logger}
+}
+
+// nodeOf returns the name of the node that runs the queries of shard, or "" if there is none.
+func (c *ManagerConfig) nodeOf(shard uint64) string {
+	switch {
+	case c.node().Leads(shard):
+		return c.NodeName
+	case c.Nodes == nil:
+		return ""
+	}
+	return c.Nodes.LeaderName(shard)
+}
+
+// usualNodeOf returns the name of the node that runs the queries of shard while all nodes are healthy, or "" if there
+// is none.
+func (c *ManagerConfig) usualNodeOf(shard uint64) string {
+	if c.Nodes == nil {
+		return c.nodeOf(shard)
+	}
+	return cmp.Or(c.Nodes.UsualLeaderName(shard), c.nodeOf(shard))
+}
+
+// values returns the key-value namespaces for lookups, or nil if there are none. Reads from them are canceled when ctx
+// ends.
+func (c *ManagerConfig) values(ctx context.Context) engine.Values {
+	if c.Values == nil {
+		return nil
+	}
+	return jobValues{c.Values, ctx}
+}
+
+// driver returns the sink driver that writes to the given target.
+func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
+	if to.Kind == topic.Kind.Selector() {
+		return topic.Driver{Topics: c.Sinks, Formats: c.Formats}
+	}
+	return c.SinkKinds.Driver(to)
+}
+
+// Manager creates, runs, inspects and deletes continuous queries. Queries run only during a call of Run. It is safe for
+// concurrent use.
+//
+// A Manager only connects its components (see wiring.go) and promotes their methods. The components share the
+// catalogue, which serializes all changes to queries.
+type Manager struct {
+	*change.Service     // creates, changes and deletes queries
+	*dependencies.Graph // finds queries by what they read and write
+	*status.Reader      // reports their status, history and staleness
+	*fetch.Fetcher      // reads results, late rows and dead letters
+	*view.Views         // serves the latest row of each key
+	*preview.Previewer  // runs previews, and looks into open windows
+	*runner.ReplayGuard // says which records must not be deleted yet
+	*sqlTables          // resolves and declares SQL tables
+
+	// These parts work in the background.
+	runner  *runner.Runner
+	cleaner *cleanup.Cleaner
+
+	config    ManagerConfig
+	catalogue *catalogue.Catalogue
+	tables    *sqlcatalog.Catalog
+	writers   *writers.Index
+	moments   *moments.Finder
+	snapshots *snapshot.Reader
+	mirrors   *mirrors.Reader     // nil without MirrorSources
+	budget    *statebudget.Budget // nil if there is no common limit
+	isTrial   bool
+
+	applied []*catalogue.Query // the list that was last passed to the runner; owned by reconcile
+}
+
+// NewManager returns a Manager. Nothing runs before Run is called.
+func NewManager(c ManagerConfig) *Manager {
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	c.Options.Logger = c.Logger
+	m := &Manager{config: c}
+	m.wireMirrors()
+	m.wireRunning()
+	m.wireCalls()
+	return m
+}
+
+// Run keeps a job running for each query that belongs to this node, and cleans up after deleted
+// ones, until ctx ends. All jobs have ended when it returns. It may be called once.
+//
+// Two nodes may briefly run the same query. The node that claimed it last continues, and the other one is fenced.
+func (m *Manager) Run(ctx context.Context) error {
+	c, background := &m.config, supervisor.NewGroup(ctx)
+	defer background.Close()
+	if c.Storage != nil {
+		background.Go(retention.New(retention.Config{
+			Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Storage: c.Storage,
+			Default: c.Results, Logs: m.cleaner.Logs, Views: m.Views, Pins: c.Moments,
+		}).Run)
+	}
+	background.Go(m.RunViews)
+	background.Go(m.RunRebuilds)
+	background.Go(m.RunHistory)
+	background.Go(m.cleaner.RunOrphanScan)
+	m.runner.Run(ctx, m.reconcile)
+	return nil
+}
+
+// SinkKinds returns the kinds of sinks that specs may name.
+func (m *Manager) SinkKinds() sink.Kinds { return m.config.SinkKinds }
+
+// Runs returns the runs of this node, for inspection.
+func (m *Manager) Runs() runner.Runs { return m.runner }
+
+// WakeJob tells a job on this node that a client is waiting for its results; see runner.Runner.WakeJob. Other nodes
+// call it.
+func (m *Manager) WakeJob(id string, watch time.Duration) (found bool) {
+	return m.runner.WakeJob(id, watch)
+}
+
+// Mover returns the mover that takes queries to other shards.
+func (m *Manager) Mover() shardmove.Mover { return shardmove.New(m.config.Topics, m.catalogue) }
+
+// reconcile starts and stops jobs to match the catalogue, and then cleans up after deleted queries. A catalogue entry
+// that cannot be read does not affect other queries.
+func (m *Manager) reconcile(ctx context.Context) error {
+	sequence := m.catalogue.Sequence()
+	list, failed := m.catalogue.All()
+	if fault.Retryable(failed) {
+		// Another node has not answered. The known queries keep running, and still follow the leaders of their shards.
+		m.runner.Apply(ctx, m.applied)
+		return failed
+	}
+	m.applied = list
+	m.PruneAges(list)
+	m.runner.Apply(ctx, list)
+	if err := m.cleaner.CleanUp(ctx, list, sequence); err != nil {
+		failed = err
+	}
+	return errors.Join(failed, m.cleaner.CleanUpDiscarded(ctx, list))
+}

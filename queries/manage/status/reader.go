@@ -1,0 +1,78 @@
+// Package status reports on queries: their state, progress, warnings and history, how stale their results are, and why
+// they have no rows. It changes nothing, and works on every node.
+package status
+
+import (
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/manage/internal/runner"
+	"leat/queries/node/supervisor"
+	"leat/queries/results/writers"
+	"leat/queries/sink"
+	"leat/queries/source"
+	"leat/queries/source/mirrors"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/sqlcatalog"
+)
+
+// Topics is the replicated log. Its errors have a fault.Kind.
+type Topics interface {
+	engine.Topics
+	// Lag returns the number of readable records in the offset range [startOffset, p.Next).
+	Lag(topic string, p bus.Partition, startOffset log.Offset) (int64, error)
+}
+
+// Config configures a Reader.
+type Config struct {
+	Node        supervisor.Node
+	Topics      Topics
+	Docs        catalogue.Documents
+	Spaces      sink.Namespaces
+	Catalogue   *catalogue.Catalogue
+	Checkpoints *checkpoint.Cache
+	Tables      *sqlcatalog.Catalog
+	Writers     *writers.Index
+	Runs        runner.Runs
+	Mirrors     *mirrors.Reader // nil if there are no Kafka sources
+	Health      Health          // nil if the node always serves all shards
+	// NodeOf returns the name of the node that runs the queries of a shard, or "" if there is none.
+	NodeOf func(shard uint64) string
+	// Readers returns the names of the queries that read the named query.
+	Readers func(name string) ([]string, error)
+	// DescribeCopy describes this node's on-disk store of keyed state for the query version with the given ID. It may
+	// be nil.
+	DescribeCopy func(id string) CopyStatus
+	// SourceProgress returns the state and latest cut of the named source. If the function is nil, no query result is
+	// reported as stale.
+	SourceProgress func(name string) (source.Progress, error)
+}
+
+// Reader builds the status of a query from the query's documents and logs. If the query runs on this node, Reader also
+// asks the running job for live data. It is safe for concurrent use.
+type Reader struct {
+	*ageReader // reports stale results
+	*history   // keeps samples of the counters
+
+	config    Config
+	node      supervisor.Node
+	topics    Topics
+	docs      catalogue.Documents
+	catalogue *catalogue.Catalogue
+	progress  progressReader
+}
+
+// NewReader returns a Reader. Call it when the node starts: the Reader takes the current time as the node's start time.
+func NewReader(c Config) *Reader {
+	sr := &Reader{
+		config: c, node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue,
+		progress: progressReader{topics: c.Topics, clock: c.Node.Clock, startedAt: c.Node.Clock.Now()},
+	}
+	sr.history = &history{catalogue: c.Catalogue, status: sr.StatusOf, node: c.Node}
+	sr.ageReader = &ageReader{
+		node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, sourceProgress: c.SourceProgress,
+		health: c.Health, mirrors: c.Mirrors,
+	}
+	return sr
+}

@@ -1,0 +1,277 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/plan"
+	"leat/queries/results/view"
+	"leat/queries/spec/sqltable"
+)
+
+// topics implements engine.SourceTopics for one run of a plan. Topics in the log are frozen: they end at the offsets
+// that they had when the run began.
+type topics struct {
+	engine.SourceTopics
+	frozen map[string]*frozenTopic
+	served map[string]*servedTopic
+	// These two hold the frozen topics of which the run reads only some records.
+	skippers map[string]*skipper
+	present  map[string][]presentPartition
+	watches  []*fieldWatch
+}
+
+// frozenTopic is a topic in the log, with the offsets of its partitions at the start of the run.
+type frozenTopic struct {
+	bus.Topic
+	partitions []bus.Partition
+}
+
+// endAt moves the ends of the partitions in ends back to the given offsets. It fails if compaction has passed such an
+// offset, because it may then have removed a record that only a later one replaces.
+func (t *frozenTopic) endAt(ends map[int32]log.Offset) error {
+	for p, end := range ends {
+		if int(p) >= len(t.partitions) {
+			continue
+		}
+		at := &t.partitions[p]
+		if at.Next = max(at.First, end); at.CompactedTo > at.Next {
+			return errCompacted(t.Name)
+		}
+	}
+	return nil
+}
+
+func errCompacted(topic string) error {
+	return errChanged(fmt.Sprintf("topic %q was compacted", topic))
+}
+
+// servedTopic is a virtual topic with one partition, which has the rows of a view, a namespace or a lookup by key.
+type servedTopic struct {
+	count log.Offset
+	scan  *view.Scan // nil if all rows are in the field rows
+	// positions has the position in the log of each record that a lookup has found.
+	positions []position
+
+	mu   sync.Mutex
+	rows log.Block
+}
+
+func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, error) {
+	ends, err := r.sourceEnds(run, notices)
+	if err != nil {
+		return nil, err
+	}
+	all, _, err := r.config.Writers.Open(ctx, run.Plan, false)
+	if err != nil {
+		return nil, err
+	}
+	t := &topics{
+		SourceTopics: all, frozen: map[string]*frozenTopic{}, served: map[string]*servedTopic{},
+		skippers: map[string]*skipper{}, present: map[string][]presentPartition{},
+	}
+	for i := range run.Plan.Sources {
+		s := &run.Plan.Sources[i]
+		if err := t.freeze(ctx, s, run.Moment, ends); err != nil {
+			return nil, err
+		}
+		if s.Writer == nil {
+			continue
+		}
+		if at, _ := r.config.Topics.Partition(s.Topic, 0); at.First > 0 { // freeze has returned the error
+			notices.add(`the oldest rows of view %q have been deleted; "results" in its spec says how long they are kept`,
+				s.Writer.Name)
+		}
+	}
+	for _, table := range run.Tables {
+		if frozen := t.frozen[table.Topic]; frozen != nil {
+			if err := frozen.endAt(table.Ends); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for _, table := range run.Tables {
+		// Another table over the same topic may need other rows.
+		if slices.ContainsFunc(run.Tables, func(o Table) bool {
+			return o.Definition != table.Definition && o.Topic == table.Topic
+		}) {
+			table.Needed = nil
+		}
+		if w := newFieldWatch(table); w != nil {
+			t.watches = append(t.watches, w)
+		}
+		if err := cmp.Or(r.serve(ctx, t, table, run), r.addSkipper(ctx, t, run.Plan, table)); err != nil {
+			r.close(t)
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+// isView reports whether the rows of t are read from the view of a query. A view has only the last window of each
+// group, so the rows of a query with windows are read from its results instead.
+func (t Table) isView() bool { return t.Kind == sqltable.Query && t.IsServed() }
+
+// freeze records the offsets at which the topic of s ends for this run. sourceEnds has these offsets for the tables of
+// sources.
+func (t *topics) freeze(ctx context.Context, s *plan.Source, m *Moment, sourceEnds map[string]log.Offset) error {
+	topic, exists := t.SourceTopics.Topic(s.Topic)
+	if !exists {
+		if s.Writer != nil { // the query has not started, and a notice already says so
+			t.served[s.Topic] = &servedTopic{}
+		}
+		return nil
+	}
+	partitions, err := partitionsOf(t.SourceTopics, topic)
+	if err != nil {
+		return err
+	}
+	frozen := &frozenTopic{topic, partitions}
+	t.frozen[s.Topic] = frozen
+	if end, ok := sourceEnds[s.Topic]; ok {
+		return frozen.endAt(map[int32]log.Offset{0: end})
+	}
+	return m.end(ctx, frozen)
+}
+
+func partitionsOf(topics engine.SourceTopics, topic bus.Topic) (list []bus.Partition, err error) {
+	list = make([]bus.Partition, topic.Partitions)
+	for p := range topic.Partitions {
+		if list[p], err = topics.Partition(topic.Name, p); err != nil {
+			return nil, fmt.Errorf("look at %s/%d: %w", topic.Name, p, err)
+		}
+	}
+	return list, nil
+}
+
+// serve replaces the topic of table by a servedTopic if its rows are not in the log, or if the statement needs only
+// some keys.
+func (r *Reader) serve(ctx context.Context, t *topics, table Table, run Run) error {
+	name := table.Topic
+	if t.served[name] != nil {
+		return nil
+	}
+	rows, found, err := r.lookup(ctx, table, run.Moment, t.frozen[name])
+	switch {
+	case found || err != nil:
+	case table.Kind == sqltable.Namespace:
+		rows.Block, err = r.readNamespace(ctx, table.Name, nil, run.MemoryBytes)
+	case table.isView():
+		q, err := r.version(table.Writer)
+		if err != nil {
+			return err
+		}
+		scan, err := r.config.Views.Scan(ctx, q, run.Moment.round(table.Writer, run.MemoryBytes))
+		if err == nil {
+			t.served[name] = &servedTopic{count: scan.Count, scan: scan}
+		}
+		return err
+	case table.Present:
+		return r.servePresent(ctx, t, table)
+	default:
+		return nil
+	}
+	t.served[name] = &servedTopic{count: log.Offset(rows.Count), rows: rows.Block, positions: rows.positions}
+	return err
+}
+
+// close releases the resources of t at the end of a run.
+func (r *Reader) close(t *topics) {
+	for _, s := range t.skippers {
+		r.zones.fit(s.zones)
+	}
+	for _, s := range t.served {
+		if s.scan != nil {
+			s.scan.Close()
+		}
+	}
+}
+
+// Topic implements engine.SourceTopics.
+func (t *topics) Topic(name string) (bus.Topic, bool) {
+	if t.served[name] != nil {
+		return bus.Topic{Name: name, Partitions: 1}, true
+	}
+	topic, exists := t.SourceTopics.Topic(name)
+	if f := t.frozen[name]; f != nil && f.ID == topic.ID {
+		return f.Topic, true
+	}
+	return topic, exists
+}
+
+// Partition implements engine.SourceTopics.
+func (t *topics) Partition(topic string, p int32) (bus.Partition, error) {
+	if s := t.served[topic]; s != nil {
+		return bus.Partition{Next: s.count}, nil
+	}
+	if list := t.present[topic]; int(p) < len(list) {
+		return bus.Partition{Partition: p, Next: list[p].count}, nil
+	}
+	return t.stored(topic, p)
+}
+
+// stored returns a partition of the log as it was when the run began.
+func (t *topics) stored(topic string, p int32) (bus.Partition, error) {
+	if f := t.frozen[topic]; f != nil && int(p) < len(f.partitions) {
+		return f.partitions[p], nil
+	}
+	return t.SourceTopics.Partition(topic, p)
+}
+
+// Read implements engine.SourceTopics.
+func (t *topics) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
+	if s := t.served[topic]; s != nil {
+		return s.read(from, buf)
+	}
+	if list := t.present[topic]; list != nil {
+		return list[p].read(from, maxBytes, buf, t.reader(topic, p))
+	}
+	if s := t.skippers[topic]; s != nil {
+		return s.read(p, from, maxBytes, buf, t.reader(topic, p))
+	}
+	return t.reader(topic, p)(from, maxBytes, buf)
+}
+
+// reader returns the function that reads a partition of the log.
+func (t *topics) reader(topic string, p int32) readFunc {
+	return func(from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
+		frames, err := t.SourceTopics.Read(topic, p, from, maxBytes, buf)
+		if began, _ := t.stored(topic, p); err == nil && began.Compacted {
+			// Compaction may have removed a record that is replaced only after the end of the snapshot, or the tombstone of a
+			// row that the run has already read.
+			var now bus.Partition
+			now, err = t.SourceTopics.Partition(topic, p)
+			if now.CompactedTo > began.Next || now.Deletions > max(began.Deletions, from) {
+				err = errCompacted(topic)
+			}
+		}
+		for _, w := range t.watches {
+			if w.table.Topic == topic && err == nil {
+				w.look(frames, from)
+			}
+		}
+		return frames, err
+	}
+}
+
+func (s *servedTopic) read(from log.Offset, buf []byte) (_ log.Frames, err error) {
+	if from >= s.count {
+		return log.Frames{}, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var first log.Offset
+	if s.scan != nil {
+		s.rows.Reset()
+		if first, err = s.scan.Read(from, &s.rows); err != nil {
+			return log.Frames{}, err
+		}
+	}
+	return log.MemoryFrames(buf, first, 0, s.rows), nil
+}

@@ -1,0 +1,157 @@
+package catalogue
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"leat/codecs"
+	"leat/codecs/recordkey"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/output"
+	"leat/queries/plan"
+	"leat/queries/plan/statecompat"
+	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
+)
+
+// Entry is the document of a query. Paused, Resumes and Crashes may change, and an edit changes Spec too. A restart
+// gives the query a new version, with the same spec. When a rebuild is complete, the replaced version is added to the
+// end of Earlier.
+type Entry struct {
+	Name      string `json:"name"`
+	CreatedMs int64  `json:"created_ms"`
+	Claim     *Claim `json:"claim,omitempty"`
+	Paused    bool   `json:"paused,omitempty"`
+	// FirstName is the name with which a renamed query was created; empty if it has never been renamed. Sinks and the
+	// state of readers identify the query by it.
+	FirstName string `json:"first_name,omitempty"`
+	// Resumes is incremented when the query is resumed or edited. That makes the leader start the job again, even if it
+	// did not see the pause.
+	Resumes uint64 `json:"resumes,omitempty"`
+	// Crashes counts how often a node has crashed since the query last caught up; absent if none has.
+	Crashes *Crashes `json:"crashes,omitempty"`
+	Version
+	// Rebuild is the version that is being built to replace the current one.
+	Rebuild *Version `json:"rebuild,omitempty"`
+	// Earlier has the versions that rebuilds have replaced and whose rows have not all been trimmed, oldest first. Like
+	// Rebuild, they are in the shard of the query unless a rebuild has named another node.
+	Earlier []Version `json:"earlier,omitempty"`
+	// Discarded has the versions that restarts have ended and whose results are kept for a sweep, oldest first. They are
+	// older than Earlier, and may be in other shards.
+	Discarded []Version `json:"discarded,omitempty"`
+	// Before has, for each log, the number of rows of the versions that have been removed from Earlier.
+	Before map[output.Log]log.Offset `json:"before,omitempty"`
+	// Run is the ID of the first version since the query was created or restarted. It is empty until a rebuild has
+	// replaced that version.
+	Run string `json:"run,omitempty"`
+	// Restarted means that the topics of its sinks may have rows of earlier runs. Release 0.3 does not write it.
+	Restarted bool `json:"restarted,omitempty"`
+}
+
+// Version is a spec with the logs and the checkpoint of its job.
+type Version struct {
+	ID   string          `json:"id"` // never reused; larger than those of earlier versions of the query
+	Spec json.RawMessage `json:"spec"`
+	// Text is the spec as it was written; empty if it has neither comments nor line breaks. Its members may have another
+	// order than those of Spec.
+	Text  string `json:"text,omitempty"`
+	Shard uint64 `json:"shard"` // of its logs and checkpoint
+	// StatefulNodes lists its operators with state, see Plan.StatefulNodes. An edit does not change it. It is only written
+	// together with ExactKeys.
+	StatefulNodes []statecompat.StatefulNode `json:"stateful_nodes,omitempty"`
+	// StateNumbers is passed on as engine.Config.StateNumbers. It is set by the first edit of a version without
+	// StatefulNodes.
+	StateNumbers []int `json:"state_numbers,omitempty"`
+	// Columns is the result of Plan.Order for the spec after an edit.
+	Columns []string `json:"columns,omitempty"`
+	// Formats pins the formats and schemas that the version was created with, see Plan.Pins.
+	Formats []string `json:"formats,omitempty"`
+	// Zones pins the rules that its time zones had then, see Plan.Zones.
+	Zones codecs.ZoneRules `json:"zones,omitempty"`
+	// Reads describes the other queries that the spec reads, as they were when the version was created or one of them was
+	// last edited.
+	Reads spec.Pinned `json:"reads,omitempty"`
+	// Tables describes the topics of sources that the spec reads, as they were when the version was created. An edit adds
+	// the columns that are new. Wider types, and the columns of whole rows, follow the tables.
+	Tables spec.PinnedTables `json:"tables,omitempty"`
+	// SQL describes the tables that the member "sql" names, as they were when the version was created.
+	SQL *sqltable.Pins `json:"sql,omitempty"`
+	// LabelsSeen says which changes of enums are older than the strings in the spec. A rebuild that the user has not asked
+	// for keeps it.
+	LabelsSeen plan.LabelsSeen `json:"labels_seen,omitempty"`
+	// Sessions selects the rule for a row that is behind the watermark but within an open session. With 0, as in
+	// releases 0.1 and 0.2, the row is late. With 1 it is added to the session.
+	Sessions int `json:"sessions,omitempty"`
+	// Release names the release whose meaning of specs the version keeps; see Semantics. Release 0.3 and older ones do not
+	// write it.
+	Release string `json:"release,omitempty"`
+	// PushesFilters means that its joins store only the rows that may pass the filter after them. It is never set together
+	// with Beside03.
+	PushesFilters bool `json:"pushes_filters,omitempty"`
+	// Beside03 means that the version was created by release 0.4 or 0.5 while a node of release 0.3 could run it. Its
+	// rows then have the columns that 0.3 had in the state.
+	Beside03 bool `json:"beside_03,omitempty"`
+	// ExactKeys is plan.Plan.ExactKeys. Release 0.4 and older ones do not write it, and it is not set while one of their
+	// nodes could run the version. Without it, the version has the keys and the arithmetic of release 0.4.
+	ExactKeys bool `json:"exact_keys,omitempty"`
+	// JoinsAfter06 is plan.Plan.HasJoinsAfter06. It is not set while a node of release 0.6 could run the version.
+	JoinsAfter06 bool `json:"joins_after_06,omitempty"`
+	// RecordsAfter06 is the negation of plan.Semantics.Records06. It is not set while a node of release 0.6 could run the
+	// version.
+	RecordsAfter06 bool `json:"records_after_06,omitempty"`
+	// KeySchemas is plan.Plan.KeySchemas. It is set only together with RecordsAfter06.
+	KeySchemas []string `json:"key_schemas,omitempty"`
+	// KeySubjects and PlainProtobuf are those of plan.Semantics, and also need RecordsAfter06.
+	KeySubjects   map[string]recordkey.Subjects `json:"key_subjects,omitempty"`
+	PlainProtobuf bool                          `json:"plain_protobuf,omitempty"`
+	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
+	// creator could not read others. If it is empty, all are allowed.
+	SchemasOf []string `json:"schemas_of,omitempty"`
+	// Truncated has the topics of the version whose records TRUNCATE has deleted. The query is then rebuilt, even if the
+	// rebuild that the statement has started is cancelled.
+	Truncated []string `json:"truncated,omitempty"`
+	// Sweep says whether the keys that only this version has written are still in its sink. It is absent in the current
+	// version, and in those that release 0.3 or an older one has replaced.
+	Sweep SweepState `json:"sweep,omitempty"`
+}
+
+// WithSpecOf returns the version with the members that an edit changes taken from another one.
+func (v Version) WithSpecOf(other *Version) Version {
+	v.Spec, v.StateNumbers, v.Columns, v.Zones = other.Spec, other.StateNumbers, other.Columns, other.Zones
+	v.Reads, v.Tables, v.SQL = other.Reads, other.Tables, other.SQL
+	return v
+}
+
+// Crashes is the part of a query's entry that counts the crashes since the query last caught up.
+type Crashes struct {
+	Count int    `json:"count"`
+	ID    string `json:"id"`    // of the version that was catching up
+	Cause string `json:"cause"` // of the last crash
+	// Last means that no query had started after this one, which makes it the likeliest cause. It is started first.
+	Last bool `json:"last,omitempty"`
+	// Paused means that the query is paused because of the crashes.
+	Paused bool `json:"paused,omitempty"`
+	// By is the owner name of the manager that counted the last crash, so that it does not count it twice.
+	By string `json:"by"`
+}
+
+// Resumed returns the record for a query that is resumed. One more crash pauses it again. c may be nil.
+func (c *Crashes) Resumed() *Crashes {
+	if c == nil {
+		return nil
+	}
+	next := *c
+	next.Paused = false
+	return &next
+}
+
+// Put adds the document of a query to a transaction.
+func Put(t *bus.Txn, e Entry) error {
+	value, err := json.Marshal(e)
+	if err != nil {
+		return fmt.Errorf("encode query: %w", err)
+	}
+	t.Puts = append(t.Puts, bus.Doc{Key: EntryPrefix + e.Name, Value: value})
+	return nil
+}
