@@ -6,10 +6,15 @@ import (
 	"testing"
 )
 
-// folders has the top-level folders from the bottom to the top. A package imports nothing from a higher folder.
+// folders has the top-level folders and the layers of queries, from the bottom to the top. A package imports nothing
+// from a higher folder. Connectors implement the interfaces of sources and sinks, so they come right after these.
 var folders = []string{
-	"internal", "client", "examples", "log", "codecs", "dataflow", "operators", "queries", "connectors", "cluster", "console",
-	"api", "cmd", "tests",
+	"internal", "client", "examples", "log", "codecs", "dataflow", "operators",
+	"queries/expr", "queries/relation", "queries/sql", "queries/spec",
+	"queries/node", "queries/output", "queries/source", "queries/sink", "connectors",
+	"queries/plan", "queries/stored", "queries/engine", "queries/results", "queries/manage",
+	"queries/adhoc", "queries/definitions", "queries/querytest",
+	"cluster", "console", "api", "cmd", "tests",
 }
 
 // ban forbids imports that the order of the folders would allow. Each of its folders includes the folders below it.
@@ -34,14 +39,8 @@ var bans = []ban{
 		reason: "it replicates bytes without knowing what they mean",
 	},
 	{
-		in: "api console", imports: "cluster connectors", except: "cluster/kv",
+		in: "queries api console", imports: "cluster connectors", except: "cluster/kv",
 		reason: "they declare the interfaces that they need, and the node's wiring supplies them",
-	},
-	{
-		in: "connectors", imports: "queries",
-		except: "queries/node/supervisor queries/source/confirmation " +
-			"queries/sink queries/source queries/spec queries/output",
-		reason: "a connector implements the interfaces of sinks or sources, and does not depend on how queries run",
 	},
 	{
 		in: "api", imports: "dataflow operators",
@@ -56,10 +55,9 @@ func within(pkg, list string) bool {
 	})
 }
 
-// height returns the position of a package's top-level folder in folders, or -1.
+// height returns the position of a package's folder in folders, or -1.
 func height(pkg string) int {
-	folder, _, _ := strings.Cut(pkg, "/")
-	return slices.Index(folders, folder)
+	return slices.IndexFunc(folders, func(folder string) bool { return within(pkg, folder) })
 }
 
 // forTests reports whether a package only helps tests, as its name says.
@@ -116,13 +114,17 @@ func TestImportRefusal(t *testing.T) {
 	}{
 		{"queries/plan", "operators/top", true},
 		{"operators/top", "queries/plan", false},
-		{"queries", "connectors", false},
+		{"queries/manage", "connectors", false},
 		{"connectors/sinks/files", "queries/sink", true},
 		{"connectors/sinks/files", "queries/engine", false},
-		{"queries", "cluster", false},
-		{"cluster/fsm", "queries", false},
+		{"queries/manage", "cluster", false},
+		{"cluster/fsm", "queries/output", false},
 		{"api/keys", "cluster/kv", true},
 		{"api/keys", "cluster", false},
+		{"queries/plan", "queries/engine", false},
+		{"queries/sql/scalar", "queries/spec", false},
+		{"queries/stored/checkpoint", "queries/engine/activity", false},
+		{"queries/results/view", "queries/stored/checkpoint", true},
 		{"queries/engine", "log/crashfs", false},
 		{"queries/querytest", "log/crashfs", true},
 	} {
