@@ -53,9 +53,9 @@ func startNode(t testing.TB) *testNode {
 	n.nowMs.Store(fakeNowMs)
 	s := clustertest.Start(t, cluster.Config{Clock: func() time.Time { return time.UnixMilli(n.nowMs.Load()) }}).Services
 	n.Services = struct {
-		node.Topics
+		node.TopicService
 		node.Consumers
-		node.Documents
+		node.DocumentService
 		node.Trimming
 		node.Cluster
 	}{s.Topics, s.Consumers, s.Documents, s.Storage, s.Admin}

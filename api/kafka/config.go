@@ -20,18 +20,17 @@ import (
 // ServiceName is the name under which nodes announce the address of this server to each other, see bus.Member.
 const ServiceName = "kafka"
 
-// Topics has the methods of a node for topics and records. Errors are faults.
-type Topics interface {
+// Log has the methods of a node for topics and records. Errors are faults.
+type Log interface {
+	bus.TopicReader
 	// CreateHashedTopic fails if the topic exists with another number of partitions or hash function for keys.
 	CreateHashedTopic(ctx context.Context, name string, partitions int32, hash bus.KeyHash) (bus.Topic, error)
 	GrowTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error)
 	DeleteTopic(ctx context.Context, name string) error
 	// DeleteTopicByID is like DeleteTopic, but never deletes a later topic of the same name.
 	DeleteTopicByID(ctx context.Context, id uint64) error
-	Topic(name string) (bus.Topic, bool)
 	TopicByID(id uint64) (bus.Topic, bool)
 	ListTopics() []bus.Topic
-	Partition(topic string, p int32) (bus.Partition, error)
 	Locate(topic string, p int32) (bus.Location, bool)
 	AwaitPartition(ctx context.Context, topic string, p int32) (bus.Partition, error)
 	// LatestPartition is like AwaitPartition, but includes everything that any node acknowledged before the call.
@@ -39,13 +38,11 @@ type Topics interface {
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	// Distant reports whether the other nodes are so far away that even small appends should overlap.
 	Distant() bool
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 	// KeepsPacked reports whether a batch for a partition may be appended as bus.Append.Packed.
 	KeepsPacked(topic string, p int32) bool
 	// ReadPacked is like Read, but such batches stay as they were appended.
 	ReadPacked(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 	OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)
-	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
 	// The reads above see committed records only. These three also see those of open and aborted transactions.
 	ReadUncommitted(topic string, p int32, from log.Offset, maxBytes int, buf []byte, packed bool) (log.Frames, error)
 	UncommittedAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)
@@ -103,7 +100,7 @@ type Cluster interface {
 // Node is a cluster node as the handlers see it. Its writes are forwarded to the leader, and it reads packed batches
 // with the Unpacker of package recordbatch.
 type Node interface {
-	Topics
+	Log
 	Settings
 	Offsets
 	Transactions

@@ -13,7 +13,7 @@ import (
 // do that themselves, as they do with Kafka, because some records are stored without the ID of their producer. With
 // read_uncommitted, a client gets all records up to the true end.
 type isolation struct {
-	topics    Topics
+	topics    Log
 	committed bool
 }
 

@@ -10,9 +10,10 @@ import (
 	"leat/log/bus"
 )
 
-// Topics has the methods of a node for topics and records. Every method is safe for concurrent use;
-// errors are faults.
-type Topics interface {
+// TopicService adds to bus.Topics what clients need to produce records and to administer topics. Every method is safe
+// for concurrent use; errors are faults.
+type TopicService interface {
+	bus.Topics
 	Locate(topic string, partition int32) (bus.Location, bool)
 	// CreateTopic is idempotent. If the topic exists with another partition count, the error is Conflict
 	// "topic_exists".
@@ -23,9 +24,7 @@ type Topics interface {
 	// Conflict "topic_exists".
 	GrowTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error)
 	DeleteTopic(ctx context.Context, name string) error
-	Topic(name string) (bus.Topic, bool)
 	ListTopics() []bus.Topic // sorted by name, no internal ones
-	Partition(topic string, p int32) (bus.Partition, error)
 	// AwaitPartition is like Partition, but waits while this node does not know the partition yet because it was just
 	// created through another node.
 	AwaitPartition(ctx context.Context, topic string, p int32) (bus.Partition, error)
@@ -36,14 +35,6 @@ type Topics interface {
 	// KeyPartition returns the partition for records with a key, in a topic with this hash function and number of
 	// partitions.
 	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	// Lag returns how many records can be read from an offset on, according to the status of a partition.
-	Lag(topic string, p bus.Partition, from log.Offset) (int64, error)
-	// OffsetAtTime returns the offset of the first record whose append time is ms or later, or the end of the log.
-	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
-	// Wait returns a channel that is closed once the partition's next offset is above after. It may be closed earlier,
-	// so callers have to check.
-	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
 	// Lone reports whether the node runs without a cluster.
 	Lone() bool
 }
@@ -77,9 +68,10 @@ type Consumers interface {
 	GroupLags(limit int, wanted func(topic, group string) bool) ([]bus.GroupLag, error)
 }
 
-// Documents has the methods of a node for documents, which store keys and their values. Every method is safe for
-// concurrent use; errors are faults.
-type Documents interface {
+// DocumentService adds to bus.Documents what key-value namespaces need. Every method is safe for concurrent use; errors
+// are faults.
+type DocumentService interface {
+	bus.Documents
 	// DataShard returns the shard for a name. It is the same on every call.
 	DataShard(hint string) uint64
 	// NamespaceShard returns the shard of the documents with the prefix of a namespace. While the namespace moves, calls
@@ -92,9 +84,8 @@ type Documents interface {
 	// Settle is like Confirm, for reads that are allowed without a quorum: while the shard has no leader, it returns at
 	// once and the read may be stale.
 	Settle(ctx context.Context, shard uint64)
-	// Doc, DocExpired, DocsPage, DocChanges and DocVersion read this node's state. They only fail if another node has to
-	// read it for this one. A missing document has version 0.
-	Doc(shard uint64, key string) (bus.Doc, error)
+	// DocContext, DocExpired, DocsPage, DocChanges and DocVersion read this node's state. They only fail if another node
+	// has to read it for this one. A missing document has version 0.
 	DocContext(ctx context.Context, shard uint64, key string) (bus.Doc, error)
 	DocExpired(shard uint64, key string) (bool, error)
 	// DocsPage lists up to limit documents with the prefix whose key is above
@@ -104,10 +95,6 @@ type Documents interface {
 	// OutOfRange "changes_gone" if some of these changes have been dropped.
 	DocChanges(shard, since uint64, prefix string) (changes []bus.DocChange, next uint64, err error)
 	DocVersion(shard uint64) (uint64, error)
-	// DocsChanged returns a channel that is closed at the next change in the shard.
-	DocsChanged(shard uint64) <-chan struct{}
-	// Transact applies all changes or none. If the fence does not match, the error is Conflict "fenced".
-	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 }
 
 // Trimming has the methods of a node for retention.
@@ -170,9 +157,9 @@ type Cluster interface {
 
 // Services has all methods of a cluster node.
 type Services interface {
-	Topics
+	TopicService
 	Consumers
-	Documents
+	DocumentService
 	Trimming
 	Cluster
 }

@@ -32,8 +32,8 @@ const (
 	timeLayout = "20060102T150405.000Z"
 )
 
-// Documents are the replicated documents. Errors are faults.
-type Documents interface {
+// ScheduleStore holds the document of the schedule, see bus.Documents. Errors are faults.
+type ScheduleStore interface {
 	Confirm(ctx context.Context, shard uint64) error
 	DocContext(ctx context.Context, shard uint64, key string) (bus.Doc, error)
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
@@ -47,7 +47,7 @@ type Schedule struct {
 	Keep  int // number of backups
 	// Backup is cluster.Admin.Backup.
 	Backup func(ctx context.Context, since string) (size int64, write func(io.Writer) error, err error)
-	Docs   Documents
+	Docs   ScheduleStore
 	// Clock returns the node's time. By a wall clock that jumps ahead, new backups would displace the older ones.
 	Clock  func() time.Time
 	Logger *slog.Logger

@@ -23,8 +23,8 @@ type Limits struct {
 	Wait          time.Duration // longest wait of Fresh
 }
 
-// Documents has the methods of a node that Namespaces uses.
-type Documents interface {
+// NamespaceStore has the methods of a node that Namespaces uses.
+type NamespaceStore interface {
 	NamespaceShard(prefix string) uint64
 	NamespaceRevision(shard uint64, prefix string) any
 	Confirm(ctx context.Context, shard uint64) error
@@ -38,13 +38,13 @@ type Memory interface {
 
 // Namespaces finds the documents of keys. All documents of a namespace are in one shard. It is safe for concurrent use.
 type Namespaces struct {
-	documents Documents
+	documents NamespaceStore
 	memory    Memory
 	limits    Limits
 }
 
 // New returns Namespaces over the documents of a node.
-func New(documents Documents, memory Memory, limits Limits) *Namespaces {
+func New(documents NamespaceStore, memory Memory, limits Limits) *Namespaces {
 	return &Namespaces{documents, memory, limits}
 }
 

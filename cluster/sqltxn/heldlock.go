@@ -35,7 +35,7 @@ var errNotApplied = errors.New("this node lacks records that the shard has ackno
 
 // heldLock is the open transaction of a SQL statement, which normally locks its partitions. It implements bus.Lock.
 type heldLock struct {
-	topics Topics
+	topics LockedPartitions
 	shards *shards.Set
 	topic  bus.Topic
 	txn    *transactions.Statement
@@ -51,7 +51,7 @@ type heldLock struct {
 
 // newHeldLock returns the lock for a transaction, and starts a goroutine that renews the lock before it times out.
 func newHeldLock(
-	topics Topics, set *shards.Set, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
+	topics LockedPartitions, set *shards.Set, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
 ) *heldLock {
 	ctx, cancel := context.WithCancel(set.Context())
 	var renewing sync.WaitGroup

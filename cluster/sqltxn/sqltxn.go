@@ -48,7 +48,7 @@ const (
 // Manager grants the locks under which statements write to several shards. It always forwards its writes to the
 // leaders, and is safe for concurrent use.
 type Manager struct {
-	topics       Topics
+	topics       LockedPartitions
 	shards       *shards.Set
 	router       *routing.Router // forwards commands to the shard's leader
 	version      *version.Tracker
@@ -56,9 +56,9 @@ type Manager struct {
 	coordinator  *transactions.Coordinator
 }
 
-// Topics appends and reads the records of locked partitions. If another node leads a partition's shard, Append must
-// forward the records to that node.
-type Topics interface {
+// LockedPartitions appends and reads the records of locked partitions. If another node leads a partition's shard,
+// Append must forward the records to that node.
+type LockedPartitions interface {
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	ReadUncommitted(topic string, p int32, from log.Offset, maxBytes int, buf []byte, packed bool) (log.Frames, error)
 	Producers(ctx context.Context, topic string, p int32) ([]bus.ProducerState, error)
@@ -67,7 +67,7 @@ type Topics interface {
 // NewManager returns the Manager of a node. The router must be one that forwards commands to the leader, instead of
 // failing with NotLeader.
 func NewManager(
-	topics Topics, set *shards.Set, forwarding *routing.Router, version *version.Tracker,
+	topics LockedPartitions, set *shards.Set, forwarding *routing.Router, version *version.Tracker,
 	participants *participants.Partitions, coordinator *transactions.Coordinator,
 ) *Manager {
 	return &Manager{

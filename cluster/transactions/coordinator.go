@@ -37,8 +37,8 @@ type Shards interface {
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 }
 
-// Topics converts between the names and the IDs of partitions.
-type Topics interface {
+// PartitionResolver converts between the names and the IDs of partitions.
+type PartitionResolver interface {
 	// Resolve returns the ID of each partition, or the reason why it has none.
 	Resolve(ctx context.Context, partitions []bus.TopicPartition) ([]state.PartitionID, []error)
 	// TopicByID returns nil for a topic that has been deleted.
@@ -59,7 +59,7 @@ type Participants interface {
 // outcome can be repeated, on any node.
 type Coordinator struct {
 	shards       Shards
-	topics       Topics
+	topics       PartitionResolver
 	participants Participants
 	statementIDs *idPool
 
@@ -70,7 +70,7 @@ type Coordinator struct {
 }
 
 // New returns a coordinator. Transactions time out only while its Run is running.
-func New(shards Shards, topics Topics, participants Participants) *Coordinator {
+func New(shards Shards, topics PartitionResolver, participants Participants) *Coordinator {
 	return &Coordinator{
 		shards: shards, topics: topics, participants: participants, statementIDs: newIDPool(),
 		delivered: make(map[string]uint64),

@@ -51,7 +51,7 @@ func (c *Coordinator) ListTransactions(ctx context.Context, shard uint64, openOn
 }
 
 // describe converts a status for clients. It leaves out the partitions of deleted topics.
-func (s status) describe(topics Topics) bus.Transaction {
+func (s status) describe(topics PartitionResolver) bus.Transaction {
 	t := bus.Transaction{Transactor: s.Transactor, State: s.phase.name(), TimeoutMs: s.timeoutMs, StartedMs: s.startedMs}
 	for _, p := range s.records {
 		if topic := topics.TopicByID(p.Topic); topic != nil {

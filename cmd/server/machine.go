@@ -10,7 +10,7 @@ import (
 	"leat/cluster/fsm"
 	"leat/cluster/logtime"
 	"leat/log"
-	"leat/queries/engine"
+	"leat/log/bus"
 	"leat/queries/source"
 )
 
@@ -23,7 +23,7 @@ type Machine struct {
 	// BootID changes whenever unsynced writes may have been lost, see cluster.Config.
 	BootID string
 	// Clock has the wall clock and the uptime. The parts of a node use runningNode.clock instead.
-	Clock Clock
+	Clock Timekeeper
 	// Process has the limits and the memory use of the node.
 	Process Process
 	// Databases, if not nil, replaces the kinds of sources that the settings configure.
@@ -32,9 +32,9 @@ type Machine struct {
 	OnReplica func(shard, replica uint64, dir string, m *fsm.Machine)
 }
 
-// Clock is the wall clock of a machine, with a second clock that reveals its jumps.
-type Clock interface {
-	engine.Clock
+// Timekeeper is the wall clock of a machine, with a second clock that reveals its jumps.
+type Timekeeper interface {
+	bus.Clock
 	// Uptime returns the time since a fixed point. It cannot be set, and includes the time in which the machine sleeps.
 	Uptime() time.Duration
 }
@@ -85,9 +85,9 @@ func (WallClock) Uptime() time.Duration {
 
 // nodeClock is the machine's clock with the node's time, which ignores jumps, in place of the wall clock.
 type nodeClock struct {
-	engine.Clock
+	bus.Clock
 	node *logtime.NodeClock
 }
 
-// Now implements engine.Clock.
+// Now implements bus.Clock.
 func (c nodeClock) Now() time.Time { return c.node.Now() }

@@ -21,7 +21,7 @@ import (
 	"leat/codecs/recordbatch"
 	"leat/internal/memory"
 	"leat/log"
-	"leat/queries/engine"
+	"leat/log/bus"
 	"leat/queries/engine/statecopy"
 	"leat/queries/manage"
 	"leat/queries/node/localstore"
@@ -43,7 +43,7 @@ const (
 type runningNode struct {
 	URL      string
 	node     *cluster.Node
-	clock    engine.Clock // the node's time
+	clock    bus.Clock // the node's time
 	unpacker *log.Unpacker
 	schemas  *formats.Cache
 	manager  *manage.Manager

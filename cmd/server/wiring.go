@@ -39,23 +39,23 @@ import (
 
 // Checks that the types implement the interfaces, which are declared by the packages that use them.
 var (
-	_ node.Topics        = (*cluster.Topics)(nil)
-	_ node.Consumers     = (*cluster.Consumers)(nil)
-	_ node.Documents     = (*cluster.Documents)(nil)
-	_ node.Trimming      = (*topicretention.Storage)(nil)
-	_ node.Cluster       = (*cluster.Admin)(nil)
-	_ api.Readiness      = (*cluster.Node)(nil)
-	_ apiqueries.Service = (*manage.Manager)(nil)
-	_ schemas.Registry   = (*registry.Registry)(nil)
-	_ registry.Documents = (*cluster.Documents)(nil)
-	_ manage.Topics      = (*cluster.Topics)(nil)
-	_ manage.Documents   = (*cluster.Documents)(nil)
-	_ topic.Topics       = (*cluster.Topics)(nil)
-	_ sink.Namespaces    = (*kv.Namespaces)(nil)
-	_ manage.Values      = (*kv.Namespaces)(nil)
-	_ plan.Formats       = (*schemaFormats)(nil)
-	_ supervisor.Leaders = (*cluster.Leaders)(nil)
-	_ retention.Storage  = (*topicretention.Storage)(nil)
+	_ node.TopicService    = (*cluster.Topics)(nil)
+	_ node.Consumers       = (*cluster.Consumers)(nil)
+	_ node.DocumentService = (*cluster.Documents)(nil)
+	_ node.Trimming        = (*topicretention.Storage)(nil)
+	_ node.Cluster         = (*cluster.Admin)(nil)
+	_ api.Readiness        = (*cluster.Node)(nil)
+	_ apiqueries.Service   = (*manage.Manager)(nil)
+	_ schemas.Registry     = (*registry.Registry)(nil)
+	_ registry.SchemaStore = (*cluster.Documents)(nil)
+	_ manage.TopicAdmin    = (*cluster.Topics)(nil)
+	_ bus.ShardedDocs      = (*cluster.Documents)(nil)
+	_ topic.Producer       = (*cluster.Topics)(nil)
+	_ sink.Namespaces      = (*kv.Namespaces)(nil)
+	_ manage.Values        = (*kv.Namespaces)(nil)
+	_ plan.Formats         = (*schemaFormats)(nil)
+	_ supervisor.Leaders   = (*cluster.Leaders)(nil)
+	_ retention.Storage    = (*topicretention.Storage)(nil)
 
 	_ oneshot.Decoders = inline.Formats{}
 )
@@ -157,9 +157,9 @@ type topicsWithSettings struct {
 // asNode combines the services of a cluster node to the interface that package api needs.
 func asNode(s cluster.Services) node.Services {
 	return struct {
-		node.Topics
+		node.TopicService
 		node.Consumers
-		node.Documents
+		node.DocumentService
 		node.Trimming
 		node.Cluster
 	}{s.Topics, s.Consumers, s.Documents, s.Storage, s.Admin}

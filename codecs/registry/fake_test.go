@@ -16,6 +16,8 @@ import (
 
 // fakeDocs are the documents of the metadata shard in memory.
 type fakeDocs struct {
+	bus.Documents
+
 	mu      sync.Mutex
 	docs    map[string]bus.Doc
 	version uint64
@@ -122,7 +124,7 @@ func (w words) reads(writer parsed, _ roles) []string {
 }
 
 // over is a registry of words.
-func over(docs Documents, limits Limits) *Registry {
+func over(docs SchemaStore, limits Limits) *Registry {
 	r := New(docs, limits)
 	r.formats = map[Type]parser{Avro: parseWords, JSON: parseJSON}
 	return r

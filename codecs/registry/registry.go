@@ -12,19 +12,14 @@ import (
 	"leat/log/bus"
 )
 
-// Documents has the operations on replicated documents that the registry needs. Errors are faults. If a fence is not
-// met, the error is Conflict "fenced". After Unavailable and Timeout, the transaction may have been applied, or may
-// still be applied later.
-type Documents interface {
+// SchemaStore holds the documents of the registry.
+type SchemaStore interface {
+	bus.Documents
 	// Confirm returns once everything acknowledged before the call is visible to Doc
 	// and DocsPage.
 	Confirm(ctx context.Context, shard uint64) error
-	Doc(shard uint64, key string) (bus.Doc, error)
 	// DocsPage returns up to limit documents whose keys begin with prefix and are greater than after, sorted by key.
 	DocsPage(shard uint64, prefix, after string, limit int) ([]bus.Doc, error)
-	// DocsChanged returns a channel that is closed at the next change of any document of the shard.
-	DocsChanged(shard uint64) <-chan struct{}
-	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 }
 
 // Limits has the limits of the registry. 0 means the default, which is given for each field.
@@ -50,7 +45,7 @@ func (l Limits) withDefaults() Limits {
 // Registry reads and changes the registered schemas. Methods with a context are linearizable on every node. The others,
 // in view.go, read the local replica. It is safe for concurrent use.
 type Registry struct {
-	docs    Documents
+	docs    SchemaStore
 	limits  Limits
 	formats map[Type]parser
 	writing chan struct{} // has an element during a change on this node, so that there is only one at a time
@@ -59,7 +54,7 @@ type Registry struct {
 }
 
 // New returns a registry that stores its data in docs. It has no other state.
-func New(docs Documents, limits Limits) *Registry {
+func New(docs SchemaStore, limits Limits) *Registry {
 	r := &Registry{docs: docs, limits: limits.withDefaults(), formats: formats(), writing: make(chan struct{}, 1)}
 	r.parsed.entries.CountIn(limits.Memory, 4)
 	return r
@@ -125,7 +120,7 @@ type Draft struct {
 }
 
 // Over returns a registry with the same limits that stores its data in other documents.
-func (r *Registry) Over(docs Documents) *Registry {
+func (r *Registry) Over(docs SchemaStore) *Registry {
 	limits := r.limits
 	limits.Memory = nil // the pool would keep the cache from being garbage collected
 	return New(docs, limits)

@@ -20,7 +20,7 @@ const maxTries = 64
 // session is an optimistic transaction: it reads documents of the registry and collects changes. It is only valid if
 // the head document has not changed by the end. Otherwise it is discarded.
 type session struct {
-	docs    Documents
+	docs    SchemaStore
 	head    head
 	version uint64 // version of the head document
 	puts    map[string][]byte

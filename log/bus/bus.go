@@ -1,6 +1,6 @@
-// Package bus has the types that cluster, queries and api share: topics, appends, documents and
-// transactions of the replicated log. The interfaces that api and queries declare use them, and
-// cluster implements these interfaces, so none of the three has to import another for its types.
+// Package bus has the types that cluster, queries and api share: topics, appends, documents and transactions of the
+// replicated log. It also declares Topics and Documents, which cluster implements and the other two call, so none of
+// the three has to import another.
 package bus
 
 import (

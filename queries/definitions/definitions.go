@@ -55,11 +55,10 @@ const (
 	Query            Kind = "query" // one that is exported as a spec
 )
 
-// Topics creates and changes topics. Errors are faults.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
+// TopicAdmin creates and changes topics. Errors are faults.
+type TopicAdmin interface {
+	bus.TopicReader
 	ListTopics() []bus.Topic
-	Partition(topic string, p int32) (bus.Partition, error)
 	// Settings returns those that a topic has itself, or for "*" those of all topics without their own.
 	Settings(topic string) (bus.TopicSettings, error)
 	CreateTopicWith(
@@ -85,12 +84,12 @@ type Config struct {
 	Queries    *manage.Manager
 	Statements *statements.Executor
 	Topics     interface {
-		Topics
-		overlay.StoredTopics
+		TopicAdmin
+		overlay.Base
 		// CheckPartitions returns Exhausted if the cluster has no room for more partitions.
 		CheckPartitions(ctx context.Context, more int) error
 	}
-	Docs     overlay.StoredDocuments
+	Docs     bus.Documents
 	Subjects *registry.Registry
 	// Formats returns the formats of records with the schemas of a registry.
 	Formats       func(*registry.Registry) plan.Formats
@@ -132,7 +131,7 @@ type site struct {
 	Scope
 	queries    *manage.Manager
 	statements *statements.Executor
-	topics     Topics
+	topics     TopicAdmin
 	subjects   *registry.Registry
 	sources    Sources
 	trial      *manage.Trial     // nil for the cluster

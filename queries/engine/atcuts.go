@@ -10,7 +10,7 @@ import (
 // AtCuts returns a view of topics in which the database tables that p reads end at their newest cuts. It is for runs
 // that store nothing. It does not wait for a table that is still being copied: all records of such a table stay
 // visible, and its topic is listed in incomplete.
-func AtCuts(p *plan.Plan, topics Topics, docs Documents) (_ Topics, incomplete []string, _ error) {
+func AtCuts(p *plan.Plan, topics bus.Topics, docs bus.Documents) (_ bus.Topics, incomplete []string, _ error) {
 	ends, incomplete, err := cuts.NewestEnds(p, topics, docs)
 	if err != nil {
 		return nil, nil, err
@@ -20,11 +20,11 @@ func AtCuts(p *plan.Plan, topics Topics, docs Documents) (_ Topics, incomplete [
 
 // endedTopics hides the records of some topics from a given offset on.
 type endedTopics struct {
-	Topics
+	bus.Topics
 	ends map[string]log.Offset
 }
 
-// Partition implements Topics.
+// Partition implements bus.Topics.
 func (t endedTopics) Partition(topic string, p int32) (bus.Partition, error) {
 	at, err := t.Topics.Partition(topic, p)
 	if end, ok := t.ends[topic]; ok {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"leat/log"
+	"leat/log/bus"
 	"leat/operators"
 	"leat/queries/engine/internal/cuts"
 	"leat/queries/engine/internal/input"
@@ -16,7 +17,7 @@ import (
 )
 
 // startSources returns the first checkpoint of a plan, and its readers without any operators.
-func startSources(t *testing.T, topics Topics, p *plan.Plan) (*checkpoint.Checkpoint, *input.Sources) {
+func startSources(t *testing.T, topics bus.Topics, p *plan.Plan) (*checkpoint.Checkpoint, *input.Sources) {
 	t.Helper()
 	saved, err := input.FirstCheckpoint(topics, p, p.Sources[0].Cuts)
 	if err != nil {

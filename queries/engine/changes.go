@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"leat/dataflow"
+	"leat/log/bus"
 	"leat/queries/plan"
 )
 
@@ -20,7 +21,7 @@ func (withoutDead) Dead(*dataflow.Batch, int, string, string) {}
 // changes decides when the job emits the changed rows of tables and open windows.
 type changes struct {
 	plan       *plan.Plan
-	clock      Clock
+	clock      bus.Clock
 	consistent func() bool // reports whether the inputs are at consistent offsets
 	pending    bool        // the operators have consumed rows since the last emission
 	last       time.Time   // time at which changes were last emitted

@@ -36,7 +36,7 @@ const maxClaims = 3
 // claimEnv is what a claimer needs from its job.
 type claimEnv struct {
 	plan       *plan.Plan
-	topics     Topics
+	topics     bus.Topics
 	store      *epochstore.Store
 	topicWatch *input.TopicWatch
 	eventTime  *eventtime.Tracker
@@ -153,7 +153,7 @@ func readsAgain(c *checkpoint.Checkpoint) bool {
 
 // skipDeleted advances the offsets in c past records that have been deleted, and adds a warning for each affected
 // partition.
-func skipDeleted(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) error {
+func skipDeleted(c *checkpoint.Checkpoint, of *plan.Plan, topics bus.Topics) error {
 	if c.Deferred != nil {
 		c.Deferred = new(*c.Deferred)
 		c.Deferred.Sources = slices.Clone(c.Deferred.Sources)

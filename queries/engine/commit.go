@@ -29,7 +29,7 @@ const lastCommitTime = time.Second
 // commitEnv is what a committer needs from its job.
 type commitEnv struct {
 	store    *epochstore.Store
-	clock    Clock
+	clock    bus.Clock
 	epoch    *epochoutput.Output
 	deferral *deferral
 	pace     *pacer

@@ -86,7 +86,7 @@ func TestShortestEpoch(t *testing.T) {
 
 // heldLog applies no transaction before open is closed.
 type heldLog struct {
-	Documents
+	bus.Documents
 	open chan struct{}
 }
 

@@ -120,7 +120,7 @@ func runStopped(ctx context.Context, c Config, stopped bool) (Trial, error) {
 
 // stopAfterEpoch stops a job once something has been committed behind its claim.
 type stopAfterEpoch struct {
-	Documents
+	bus.Documents
 	stop    context.CancelFunc
 	commits *atomic.Int64
 }

@@ -10,6 +10,7 @@ import (
 	"leat/dataflow/crew"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/operators/aggregates"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/internal/epochoutput"
@@ -29,9 +30,9 @@ import (
 type flow struct {
 	plan    *plan.Plan
 	options *Options
-	topics  Topics
+	topics  bus.Topics
 	values  Values
-	clock   Clock
+	clock   bus.Clock
 	account *statebudget.Account
 	lease   *admission.Lease // only the job's goroutine uses it
 

@@ -5,6 +5,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/log/bus"
 	"leat/operators"
 	"leat/queries/engine/internal/input"
 	"leat/queries/output"
@@ -20,7 +21,7 @@ const maxProbes = 1000
 // A record that is not late is at most the watermark delay older than any earlier record. Since the first record may be
 // late, the estimate samples a hundredth of the remaining records.
 func HighestBefore(
-	ctx context.Context, topics Topics, values Values, p *plan.Plan, partition int32, from log.Offset,
+	ctx context.Context, topics bus.Topics, values Values, p *plan.Plan, partition int32, from log.Offset,
 ) (dataflow.Time, error) {
 	source := &p.Sources[0]
 	bounds, err := topics.Partition(source.Topic, partition)

@@ -34,8 +34,8 @@ type Config struct {
 	Owner  string // identifies the job; unique among all jobs ever created
 	Shard  uint64 // shard of the logs and the checkpoint
 	Plan   *plan.Plan
-	Topics Topics
-	Docs   Documents
+	Topics bus.Topics
+	Docs   bus.Documents
 	Values Values // namespaces for lookups; nil for a plan without lookups
 	// Writers finds the queries whose sinks write the source topics; nil = there are none.
 	Writers eventtime.Writers
@@ -49,7 +49,7 @@ type Config struct {
 	// StateNumbers gives the numbers that identify the operators in a state log that was started under another plan,
 	// see dataflow.Graph.NumberState. If it is nil, Plan's numbering is used.
 	StateNumbers []int
-	Clock        Clock
+	Clock        bus.Clock
 	// Tables identifies the keys and columns of the tables that Plan was made for, see Checkpoint.WholeTables.
 	Tables string
 	// SkipDeleted makes the job skip source records that were deleted before it read them. Otherwise they cause an
@@ -94,9 +94,9 @@ type Job struct {
 	// These are from the Config.
 	plan      *plan.Plan
 	numbers   []int // operator numbers in the state log, see Config.StateNumbers
-	topics    Topics
-	docs      Documents
-	clock     Clock
+	topics    bus.Topics
+	docs      bus.Documents
+	clock     bus.Clock
 	feeds     *feeds.Cache
 	admission *admission.Controller
 	options   Options

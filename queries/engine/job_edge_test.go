@@ -397,7 +397,7 @@ func TestConcurrentClaimsAreDistinguished(t *testing.T) {
 		return fakebus.Pass
 	})
 	config := trialConfig(b, querytest.Plan(t, b, liveSpec), Options{})
-	open := func(owner string, clock Clock) *Job {
+	open := func(owner string, clock bus.Clock) *Job {
 		config.Owner, config.Clock = owner, clock
 		j := NewJob(config)
 		j.options = j.options.withDefaults(1)

@@ -6,6 +6,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine/internal/input"
 	"leat/queries/node/statebudget"
 )
@@ -24,7 +25,7 @@ type lane struct {
 
 // readBatch fills b with the next records. rows and bytes limit their number and total size, but the first record may
 // exceed bytes.
-func (r *lane) readBatch(b *input.Batch, topics Topics, readBytes, rows, bytes int) error {
+func (r *lane) readBatch(b *input.Batch, topics bus.Topics, readBytes, rows, bytes int) error {
 	if f := r.head(); f != nil {
 		b.CopyPart(&f.Batch, f.taken, rows, bytes)
 		return nil

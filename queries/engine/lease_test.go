@@ -16,7 +16,7 @@ import (
 )
 
 // longCommits makes each transaction take longer than a turn.
-type longCommits struct{ Documents }
+type longCommits struct{ bus.Documents }
 
 func (d longCommits) Transact(ctx context.Context, txn bus.Txn) (bus.TxnResult, error) {
 	time.Sleep(time.Second / 2)

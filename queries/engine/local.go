@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
 	"leat/queries/spec"
@@ -19,9 +20,9 @@ type LocalConfig struct {
 	Plan *plan.Plan
 	// Topics holds the input. Every partition must eventually report Sealed, which marks its end. Each record is read
 	// once and in order, so records that have been read may be dropped.
-	Topics  SourceTopics
+	Topics  bus.TopicReader
 	Values  Values // namespaces for lookups; nil for a plan without lookups
-	Clock   Clock
+	Clock   bus.Clock
 	Options Options
 	Output  Output
 	NowMs   *int64 // the value of now(); nil for the time of Clock at the start
@@ -41,7 +42,7 @@ func RunLocal(ctx context.Context, c LocalConfig) (checkpoint.RowCounts, error) 
 		s.Start, s.UntilEnd, s.IdleTimeout = spec.Start{Kind: spec.StartEarliest}, false, 0
 	}
 	p.Changes, p.PairsOnArrival = false, false // which changes are emitted depends on the clock
-	first := &firstRecords{SourceTopics: c.Topics, records: map[string][]log.Record{}}
+	first := &firstRecords{TopicReader: c.Topics, records: map[string][]log.Record{}}
 	last, err := RunScratch(ctx, Config{
 		Plan: &p, Values: c.Values, Clock: c.Clock, Options: c.Options, ReadOnce: true, NowMs: c.NowMs,
 	}, first, c.Output)
@@ -57,15 +58,15 @@ func RunLocal(ctx context.Context, c LocalConfig) (checkpoint.RowCounts, error) 
 
 // firstRecords wraps topics that are read once, and keeps the first records of each.
 type firstRecords struct {
-	SourceTopics
+	bus.TopicReader
 
 	mu      sync.Mutex
 	records map[string][]log.Record // by topic; without keys and headers
 }
 
-// Read implements SourceTopics.
+// Read implements bus.TopicReader.
 func (f *firstRecords) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
-	frames, err := f.SourceTopics.Read(topic, p, from, maxBytes, buf)
+	frames, err := f.TopicReader.Read(topic, p, from, maxBytes, buf)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if seen := f.records[topic]; err == nil && len(seen) < sample.MaxRecords {

@@ -13,53 +13,11 @@ package engine
 
 import (
 	"context"
-	"time"
 
 	"leat/dataflow/keyed"
 	"leat/log"
-	"leat/log/bus"
 	"leat/queries/plan"
 )
-
-// SourceTopics gives read access to the topics that a job reads. Its errors have a fault.Kind.
-type SourceTopics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-	// Read returns up to about maxBytes of committed records, starting at offset from. See log.Partition.ReadFiltered.
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	// Wait returns a channel that is closed when the partition's next offset exceeds after, or the topic is deleted.
-	// The channel may be closed earlier.
-	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
-}
-
-// Topics is the replicated log. Its errors have a fault.Kind.
-type Topics interface {
-	SourceTopics
-	// Quiet returns the milliseconds of log time that remain until the partition has gone spanMs without an append. The
-	// result is <= 0 if it already has. A partition without records counts from the creation of its topic. end is the
-	// end offset of the partition, at least as recent as leftMs. If nothing else advances the log time, Quiet does.
-	Quiet(ctx context.Context, topic string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error)
-	// LogTimes returns, for each partition of a topic, its end offset and a log time before which no further record can
-	// be appended. If nothing else advances the log time, LogTimes does, but only once the shard's clock has reached
-	// wantMs.
-	LogTimes(ctx context.Context, topic string, wantMs int64) ([]bus.PartitionTime, error)
-	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
-	// CreateInternal creates a topic of one partition in a shard. It is idempotent.
-	CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error)
-	// Barrier returns once everything acknowledged before the call is visible to local reads. It skips
-	// shards that are down, except for the given shard and those of the topics.
-	Barrier(ctx context.Context, shard uint64, topics ...string) error
-}
-
-// Documents is the replicated document store. A missing document has version 0. Errors have a fault.Kind. A transaction
-// whose fence does not hold fails with Conflict and the code "fenced". After Unavailable or Timeout, the transaction
-// may have been applied, or may still be.
-type Documents interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-	// DocsChanged returns a channel that is closed when any document of the shard changes, or earlier.
-	DocsChanged(shard uint64) <-chan struct{}
-}
 
 // Values gives access to the key-value namespaces for lookups. Its errors have a fault.Kind.
 type Values interface {
@@ -82,10 +40,4 @@ type Copy interface {
 	Advance(ctx context.Context, next log.Offset) error
 	// Release is called when the job no longer uses the copy. All cursors have been closed.
 	Release()
-}
-
-// Clock times epochs and retries. It never affects results.
-type Clock interface {
-	Now() time.Time
-	After(d time.Duration) <-chan time.Time
 }

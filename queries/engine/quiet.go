@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"leat/log/bus"
 	"leat/queries/engine/internal/epochoutput"
 	"leat/queries/stored/checkpoint"
 )
@@ -29,7 +30,7 @@ type quietEnv struct {
 	commits    *committer
 	epoch      *epochoutput.Output
 	saved      *checkpoint.Checkpoint // points to the last durable checkpoint
-	clock      Clock
+	clock      bus.Clock
 	interval   func() time.Duration // the average time between the commits of quiet epochs
 	mustCommit func() bool          // the epoch has output, or skipping is not allowed
 	longest    func() time.Duration // how long after a commit the epoch may stay open; 0 if it is full

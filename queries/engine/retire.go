@@ -15,7 +15,7 @@ import (
 // offsets of the logs are stored in the checkpoint. Retire is idempotent.
 //
 // It fails with fault.Conflict and the code "fenced" if a job has committed an epoch meanwhile.
-func Retire(ctx context.Context, topics Topics, docs Documents, shard uint64, id string) error {
+func Retire(ctx context.Context, topics bus.Topics, docs bus.Documents, shard uint64, id string) error {
 	if err := topics.Barrier(ctx, shard); err != nil {
 		return fmt.Errorf("wait for the log to catch up: %w", err)
 	}

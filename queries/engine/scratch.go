@@ -57,9 +57,9 @@ const scratchID = "scratch"
 // the last epoch, also after an error. The fields ID, Owner, Shard, Topics and Docs of c are not
 // used.
 func RunScratch(
-	ctx context.Context, c Config, topics SourceTopics, out Output,
+	ctx context.Context, c Config, topics bus.TopicReader, out Output,
 ) (last checkpoint.Checkpoint, err error) {
-	s := &scratch{SourceTopics: topics, output: out, next: map[string]log.Offset{}}
+	s := &scratch{TopicReader: topics, output: out, next: map[string]log.Offset{}}
 	s.now = func() int64 { return c.Clock.Now().UnixMilli() }
 	if c.NowMs != nil {
 		s.now = func() int64 { return *c.NowMs }
@@ -92,10 +92,10 @@ func runRecovered(ctx context.Context, c Config, steps func(map[string]StepTotal
 	return err
 }
 
-// scratch implements Topics and Documents for a job that stores nothing. It keeps only the
+// scratch implements bus.Topics and bus.Documents for a job that stores nothing. It keeps only the
 // checkpoint. The job commits from one goroutine.
 type scratch struct {
-	SourceTopics
+	bus.TopicReader
 
 	output Output
 	doc    bus.Doc
@@ -113,25 +113,25 @@ func ownLog(name string) bool {
 	return strings.HasPrefix(name, "$") && strings.HasSuffix(name, "/"+scratchID)
 }
 
-// Topic implements Topics.
+// Topic implements bus.Topics.
 func (s *scratch) Topic(name string) (bus.Topic, bool) {
 	if ownLog(name) {
 		return bus.Topic{Name: name, Partitions: 1, Internal: true}, true
 	}
-	return s.SourceTopics.Topic(name)
+	return s.TopicReader.Topic(name)
 }
 
-// Partition implements Topics.
+// Partition implements bus.Topics.
 func (s *scratch) Partition(topic string, p int32) (bus.Partition, error) {
 	if ownLog(topic) {
 		return bus.Partition{Next: s.next[topic]}, nil
 	}
-	at, err := s.SourceTopics.Partition(topic, p)
+	at, err := s.TopicReader.Partition(topic, p)
 	at.Delayed = 0 // these runs do not wait for open transactions
 	return at, err
 }
 
-// Quiet implements Topics. It is a stub, because scratch runs have no idle timeout.
+// Quiet implements bus.Topics. It is a stub, because scratch runs have no idle timeout.
 func (s *scratch) Quiet(
 	_ context.Context, topic string, p int32, spanMs int64,
 ) (leftMs int64, end log.Offset, err error) {
@@ -139,33 +139,41 @@ func (s *scratch) Quiet(
 	return spanMs, at.Next, err
 }
 
-// LogTimes implements Topics. It returns only the value of now(), which a scratch run asks for at its start.
+// LogTimes implements bus.Topics. It returns only the value of now(), which a scratch run asks for at its start.
 func (s *scratch) LogTimes(context.Context, string, int64) ([]bus.PartitionTime, error) {
 	return []bus.PartitionTime{{LogMs: s.now()}}, nil
 }
 
-// OffsetAtTime implements Topics. It is a stub, because scratch runs never start at a timestamp.
+// OffsetAtTime implements bus.Topics. It is a stub, because scratch runs never start at a timestamp.
 func (s *scratch) OffsetAtTime(topic string, p int32, _ int64) (log.Offset, error) {
 	at, err := s.Partition(topic, p)
 	return at.First, err
 }
 
-// CreateInternal implements Topics. All topics exist already.
+// Lag implements bus.Topics. It counts offsets, because only the status of a stored query needs an exact number.
+func (s *scratch) Lag(_ string, p bus.Partition, from log.Offset) (int64, error) {
+	return int64(p.Next - from), nil
+}
+
+// CreateInternal implements bus.Topics. All topics exist already.
 func (s *scratch) CreateInternal(_ context.Context, name string, _ uint64) (bus.Topic, error) {
 	topic, _ := s.Topic(name)
 	return topic, nil
 }
 
-// Barrier implements Topics. There is nothing to wait for.
+// Barrier implements bus.Topics. There is nothing to wait for.
 func (s *scratch) Barrier(ctx context.Context, _ uint64, _ ...string) error { return ctx.Err() }
 
-// Doc implements Documents. The only document is the checkpoint.
+// Doc implements bus.Documents. The only document is the checkpoint.
 func (s *scratch) Doc(uint64, string) (bus.Doc, error) { return s.doc, nil }
 
-// DocsChanged implements Documents. Nobody else changes the checkpoint.
+// Docs implements bus.Documents. A job lists no documents.
+func (s *scratch) Docs(uint64, string) ([]bus.Doc, error) { return nil, nil }
+
+// DocsChanged implements bus.Documents. Nobody else changes the checkpoint.
 func (s *scratch) DocsChanged(uint64) <-chan struct{} { return nil }
 
-// Transact implements Documents.
+// Transact implements bus.Documents.
 func (s *scratch) Transact(_ context.Context, t bus.Txn) (bus.TxnResult, error) {
 	result, err := s.apply(t)
 	if err != nil && fault.Retryable(err) {

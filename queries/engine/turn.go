@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"leat/log/bus"
 	"leat/queries/engine/internal/input"
 )
 
@@ -27,7 +28,7 @@ type Turns interface {
 //  2. Nothing makes a wait longer once it has begun.
 type turn struct {
 	turns Turns // nil if the job never waits
-	clock Clock
+	clock bus.Clock
 	flow  *flow
 	pace  *pacer
 

@@ -41,9 +41,9 @@ import (
 
 // ManagerConfig configures a Manager. Topics, Docs, Clock and Owner are required.
 type ManagerConfig struct {
-	Topics Topics
-	Docs   Documents
-	Sinks  topic.Topics    // topics for sinks; nil if no query has one
+	Topics TopicAdmin
+	Docs   bus.ShardedDocs
+	Sinks  topic.Producer  // topics for sinks; nil if no query has one
 	Spaces sink.Namespaces // namespaces for sinks; nil if no query has one
 	Values Values          // namespaces for lookups; nil if no query has one
 	// SinkKinds are the kinds of sinks that specs may name, with their drivers. SinkKinds must be set if any spec has a
@@ -63,7 +63,7 @@ type ManagerConfig struct {
 	CommitRate int
 	// HasReplica reports whether this node has a replica of a partition. It is nil if the node has all partitions.
 	HasReplica func(topic string, partition int32) bool
-	Clock      engine.Clock
+	Clock      bus.Clock
 	Logger     *slog.Logger // nil discards the log
 	// Owner identifies this Manager in the checkpoints of its jobs. It must be unique among all managers ever created,
 	// even across restarts.

@@ -25,7 +25,7 @@ const timestampSearchTimeout = 5 * time.Second
 
 // mirrorTopics wraps Topics so that, for a mirror, times come from the Kafka broker instead of from Leat's log time.
 type mirrorTopics struct {
-	Topics
+	TopicAdmin
 	mirrors *mirrors.Reader
 	sources MirrorSources
 }
@@ -43,15 +43,15 @@ func (m *Manager) wireMirrors() {
 	c.Topics = mirrorTopics{c.Topics, m.mirrors, c.MirrorSources}
 }
 
-// Quiet implements engine.Topics.
+// Quiet implements bus.Topics.
 func (t mirrorTopics) Quiet(ctx context.Context, topic string, p int32, spanMs int64) (int64, log.Offset, error) {
 	return t.mirrors.Quiet(ctx, topic, p, spanMs)
 }
 
-// OffsetAtTime implements engine.Topics. In a mirror, it compares Kafka's timestamps.
+// OffsetAtTime implements bus.Topics. In a mirror, it compares Kafka's timestamps.
 func (t mirrorTopics) OffsetAtTime(name string, p int32, ms int64) (log.Offset, error) {
 	if topic, _ := t.Topic(name); !topic.Mirrored {
-		return t.Topics.OffsetAtTime(name, p, ms)
+		return t.TopicAdmin.OffsetAtTime(name, p, ms)
 	}
 	before, err := t.Partition(name, p)
 	if err != nil {

@@ -3,37 +3,15 @@ package manage
 import (
 	"context"
 
-	"leat/log"
-	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/manage/internal/runner"
-	"leat/queries/stored/catalogue"
 	"leat/queries/stored/sqlcatalog"
 )
 
-// Topics is the replicated log. Its errors have a fault.Kind.
-type Topics interface {
-	engine.Topics
-	sqlcatalog.Topics
+// TopicAdmin adds to bus.Topics the calls that list, create and delete topics.
+type TopicAdmin interface {
+	sqlcatalog.TopicAdmin
 	// InternalTopics returns the shard of each topic that CreateInternal has created, by name.
 	InternalTopics() map[string]uint64
-	// Lag returns the number of readable records in the offset range [from, p.Next).
-	Lag(topic string, p bus.Partition, from log.Offset) (int64, error)
-}
-
-// Documents is the replicated store of metadata documents. Its errors have a fault.Kind.
-type Documents interface {
-	catalogue.Documents
-	shards
-}
-
-type shards interface {
-	// UsableShards returns the shards in which a new query's logs and checkpoint may be placed. There is at least one.
-	UsableShards() []uint64
-	// DataShards returns all data shards.
-	DataShards() []uint64
-	// AddedShards returns the data shards that were added to the running cluster.
-	AddedShards() []uint64
 }
 
 // Nodes are the nodes of a cluster.

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"leat/internal/memory"
+	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/monitor"
 	"leat/queries/manage/internal/runner"
@@ -37,7 +38,7 @@ func (m *Manager) newSnapshots() *snapshot.Reader {
 
 // reportedJobs implements snapshot.Jobs.
 type reportedJobs struct {
-	docs    Documents
+	docs    bus.ShardedDocs
 	findRun func(id string) *runner.Run
 	stale   func(*catalogue.Query) *monitor.Stale
 }

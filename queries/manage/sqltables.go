@@ -22,7 +22,7 @@ import (
 type sqlTables struct {
 	names        func(ctx context.Context) plan.Names
 	topicReaders func(topics []string) ([]string, error)
-	topics       Topics
+	topics       TopicAdmin
 	tables       *sqlcatalog.Catalog
 	catalogue    *catalogue.Catalogue
 }

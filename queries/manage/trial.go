@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"leat/log/bus"
 	"leat/queries/manage/change"
 	"leat/queries/plan"
 	"leat/queries/stored/overlay"
@@ -15,10 +16,10 @@ type Trial struct {
 	sequence uint64 // base's catalogue sequence when the trial began
 }
 
-// trialDocuments implements Documents.
+// trialDocuments implements bus.ShardedDocs.
 type trialDocuments struct {
 	*overlay.Documents
-	shards
+	bus.ShardLister
 }
 
 // Trial returns a Manager for a dry run. docs and topics are overlays on m's documents and topics. formats must look up

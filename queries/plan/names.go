@@ -4,19 +4,16 @@ import (
 	"context"
 
 	"leat/codecs"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/plan/internal/rowformat"
 	"leat/queries/plan/internal/sourcebind"
-	"leat/queries/plan/sample"
 	"leat/queries/plan/sinkbind"
 	"leat/queries/plan/statecompat"
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 )
-
-// Topics looks up the topics that a spec names.
-type Topics = sample.Topics
 
 // Formats resolves the formats of records. Its errors are faults, of kind Invalid if the spec is wrong.
 type Formats interface {
@@ -28,7 +25,7 @@ type Formats interface {
 // Names is the environment in which a query is compiled. It resolves the names of topics, schemas, tables and other
 // queries, and has the settings that were stored with an existing query.
 type Names struct {
-	Topics  Topics
+	Topics  bus.TopicReader
 	Formats Formats // nil: all records are JSON, without frames
 	// Records reads sample records, which are checked against the query to produce warnings. nil skips these checks.
 	Records output.Reader

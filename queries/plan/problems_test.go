@@ -16,7 +16,7 @@ import (
 )
 
 // specTopics is a fixed set of topics with four partitions. In the topic "quiet", only the first two have records.
-type specTopics struct{}
+type specTopics struct{ bus.TopicReader }
 
 func (specTopics) Topic(name string) (bus.Topic, bool) {
 	switch name {

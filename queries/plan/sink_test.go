@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"leat/connectors"
+	"leat/log/bus"
 	"leat/queries/querytest/fakebus"
 )
 
@@ -130,7 +131,7 @@ func busWithIn(t *testing.T, partitions int32) *fakebus.Bus {
 	return b
 }
 
-func planOf(t *testing.T, topics Topics, query string) *Plan {
+func planOf(t *testing.T, topics bus.TopicReader, query string) *Plan {
 	t.Helper()
 	plan, _, problems := Names{Topics: topics, SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(query))
 	if plan == nil {

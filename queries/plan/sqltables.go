@@ -115,10 +115,10 @@ func asJSON(r spec.Reading) spec.Reading {
 }
 
 // assumedTopics pretends that every topic exists.
-type assumedTopics struct{ Topics }
+type assumedTopics struct{ bus.TopicReader }
 
 func (a assumedTopics) Topic(name string) (bus.Topic, bool) {
-	topic, _ := a.Topics.Topic(name)
+	topic, _ := a.TopicReader.Topic(name)
 	return cmp.Or(topic, bus.Topic{Name: name, Partitions: 1}), true
 }
 

@@ -8,6 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/howto"
 	"leat/log"
+	"leat/log/bus"
 	"leat/operators"
 	"leat/queries/output"
 	"leat/queries/plan/internal/lint"
@@ -158,11 +159,11 @@ func (n Names) WriterWarnings(ctx context.Context, writer *Plan) spec.Warnings {
 }
 
 // MissingBeginnings warns about each table that would lack rows if the query began now.
-func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) spec.Warnings {
+func (p *Plan) MissingBeginnings(topics bus.TopicReader, records output.Reader) spec.Warnings {
 	return Names{Topics: topics, Records: records}.linter(p).MissingRows()
 }
 
 // MissingVersions warns about each table in as_of whose history may be incomplete.
-func (p *Plan) MissingVersions(topics Topics) spec.Warnings {
+func (p *Plan) MissingVersions(topics bus.TopicReader) spec.Warnings {
 	return Names{Topics: topics}.linter(p).MissingVersions()
 }

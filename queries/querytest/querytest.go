@@ -10,6 +10,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/avrocodec"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/sink"
@@ -68,7 +69,7 @@ func Append(t testing.TB, b *fakebus.Bus, p int32, records ...string) {
 
 // Plan compiles a query over records that are JSON. Its sink may be a topic, a namespace, or of one of the
 // further kinds.
-func Plan(t testing.TB, topics plan.Topics, query string, further ...sink.Kind) *plan.Plan {
+func Plan(t testing.TB, topics bus.TopicReader, query string, further ...sink.Kind) *plan.Plan {
 	t.Helper()
 	kinds := append(sink.Kinds{topic.Kind, kv.Kind}, further...)
 	p, _, problems := plan.Names{Topics: topics, SinkKinds: kinds}.Compile(t.Context(), []byte(query))

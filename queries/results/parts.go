@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/sink"
 	"leat/queries/stored/catalogue"
@@ -27,7 +28,7 @@ func (p Parts) Last() Part { return p[len(p)-1] }
 
 // PartsOf returns the parts of a log, oldest first; there is at least one. Until the end of an earlier version's log is
 // known, the later versions have no offsets and are left out.
-func PartsOf(docs checkpoint.Documents, q *catalogue.Query, of output.Log) (Parts, error) {
+func PartsOf(docs bus.DocReader, q *catalogue.Query, of output.Log) (Parts, error) {
 	base := q.Before[of]
 	var parts Parts
 	for _, v := range q.Earlier {
@@ -47,7 +48,7 @@ func PartsOf(docs checkpoint.Documents, q *catalogue.Query, of output.Log) (Part
 // SinkProgress returns how far a sink has written the parts of its log, as an offset across all versions. A sink writes
 // the parts in order, so the newest version with any progress decides. found is false if the sink has not started.
 func SinkProgress(
-	docs sink.Documents, spaces sink.Namespaces, q *catalogue.Query, to sink.Sink, parts Parts,
+	docs bus.Documents, spaces sink.Namespaces, q *catalogue.Query, to sink.Sink, parts Parts,
 ) (p sink.Progress, found bool, err error) {
 	versions := q.WithEarlier()
 	for i, part := range slices.Backward(parts) {

@@ -56,16 +56,9 @@ const (
 // rowOverhead is the memory of a row besides its key and value, in bytes.
 const rowOverhead = 64
 
-// Topics is the replicated log. Errors are faults.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-}
-
 // reader reads the rows of one call, from one or several logs.
 type reader struct {
-	topics Topics
+	topics bus.TopicReader
 	meter  memory.Meter
 	buf    []byte
 
@@ -127,7 +120,7 @@ func (r *reader) readOnce(topic string, to log.Offset, rows *Rows) (lacks int, _
 // memory of the first row, and ends where meter has none to spare.
 //
 // A log that does not exist yet is empty. If rows at from have been trimmed, it begins with the first row that exists.
-func ReadLog(topics Topics, topic string, from log.Offset, limit int, meter memory.Meter) (Rows, error) {
+func ReadLog(topics bus.TopicReader, topic string, from log.Offset, limit int, meter memory.Meter) (Rows, error) {
 	return (&reader{topics: topics, meter: meter}).readLog(topic, from, limit)
 }
 
@@ -162,7 +155,7 @@ func (r *reader) readLog(topic string, from log.Offset, limit int) (Rows, error)
 }
 
 // Read is like ReadLog, but reads across the logs of all versions. It returns at most 1,000 rows.
-func Read(topics Topics, parts Parts, offset log.Offset, limit int, meter memory.Meter) (Rows, error) {
+func Read(topics bus.TopicReader, parts Parts, offset log.Offset, limit int, meter memory.Meter) (Rows, error) {
 	rows, r := Rows{From: offset, Next: offset}, reader{topics: topics, meter: meter}
 	if offset < 0 {
 		return rows, fault.New(fault.Invalid, "invalid_offset", "offset %d is negative", offset)

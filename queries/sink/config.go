@@ -33,10 +33,10 @@ type Config struct {
 	// on another node.
 	RunShard uint64
 	Logs     Logs
-	Docs     Documents
+	Docs     bus.Documents
 	Spaces   Namespaces // needed for sinks that are namespaces
 	Patience *Patience  // needed for sinks outside of the cluster; shared by the pumps of a sink
-	Clock    Clock
+	Clock    bus.Clock
 	Logger   *slog.Logger // receives recovered panics and warnings
 	Keys06   bool         // see output.AppendKeyValue
 	// Admission limits the buffers of a ClusterWriter, and Memory counts those of other writers. Both may be nil.
@@ -106,12 +106,6 @@ type Logs interface {
 	Barrier(ctx context.Context, shard uint64, topics ...string) error
 }
 
-// Documents hold the progress of sinks. Errors are faults.
-type Documents interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-}
-
 // Namespaces are the key-value namespaces to write to. Errors are faults.
 type Namespaces interface {
 	// Space returns the present shard of a namespace and the prefix of its keys. Transactions with such keys fail once
@@ -148,12 +142,6 @@ type Identity struct {
 	Partial bool          // different rows may have the same values at Paths
 	// InDeletions has the members whose values a withdrawal has; nil if it has the whole row.
 	InDeletions []string
-}
-
-// Clock limits how long rows wait for a full batch, and gives requests their time. It never affects results.
-type Clock interface {
-	Now() time.Time
-	After(d time.Duration) <-chan time.Time
 }
 
 // Patience is what a sink remembers about the answers of its target between two attempts. The successive pumps of a

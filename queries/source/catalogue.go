@@ -91,8 +91,8 @@ func (e *Entry) Live() bool { return e != nil && e.Deletion == nil }
 
 // Catalogue reads and changes the entries. It decodes each version of a document once. It is safe for concurrent use.
 type Catalogue struct {
-	topics Topics
-	docs   Documents
+	topics TopicOwner
+	docs   ShardedStore
 	kinds  []Kind
 
 	mu    sync.Mutex

@@ -36,7 +36,7 @@ func (m *Manager) List() ([]Status, error) {
 	return list, err
 }
 
-// sortedDocs is a store.DocReader for documents that have been read already, sorted by key.
+// sortedDocs is a bus.DocReader for documents that have been read already, sorted by key.
 type sortedDocs []bus.Doc
 
 func (d sortedDocs) Doc(_ uint64, key string) (bus.Doc, error) {

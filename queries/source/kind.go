@@ -134,7 +134,7 @@ type Measured struct {
 
 // Observed has what Observer.Describe needs.
 type Observed struct {
-	Docs         store.DocReader // the documents of the source in its shard; nil if they cannot be read
+	Docs         bus.DocReader   // the documents of the source in its shard; nil if they cannot be read
 	Detail       json.RawMessage // of the last successful measurement
 	MeasureError string          // of the last measurement
 }

@@ -15,12 +15,11 @@ import (
 	"leat/log/bus"
 	"leat/queries/node/localstore"
 	"leat/queries/node/supervisor"
-	"leat/queries/source/store"
 )
 
-// Topics is the replicated log. Errors are faults.
-type Topics interface {
-	store.Topics
+// TopicOwner adds to bus.Topics the calls that find, create and delete the topics of sources.
+type TopicOwner interface {
+	bus.Topics
 	ListTopics() []bus.Topic
 	// Locate says where a partition is, without asking another node.
 	Locate(topic string, partition int32) (bus.Location, bool)
@@ -30,13 +29,9 @@ type Topics interface {
 	DeleteOwned(ctx context.Context, name string) error
 }
 
-// Documents are the replicated documents. Errors are faults.
-type Documents interface {
-	store.Documents
-	// Docs returns the documents with a key prefix, sorted by key.
-	Docs(shard uint64, prefix string) ([]bus.Doc, error)
-	// DocsChanged returns a channel that is closed when any document of the shard changes.
-	DocsChanged(shard uint64) <-chan struct{}
+// ShardedStore adds to bus.Documents the calls that place a new source in a shard.
+type ShardedStore interface {
+	bus.Documents
 	NewShard(name string) uint64
 	DataShards() []uint64
 }
@@ -45,8 +40,8 @@ type Documents interface {
 type Config struct {
 	Node     supervisor.Node
 	NodeName string // "" if the node runs alone
-	Topics   Topics
-	Docs     Documents
+	Topics   TopicOwner
+	Docs     ShardedStore
 	Stores   localstore.Folder
 	Memory   *memory.Pool // counts the buffers of the sources
 	Kinds    []Kind

@@ -12,7 +12,6 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/node/supervisor"
-	"leat/queries/source/store"
 )
 
 // report is the document in which the node that runs a source tells the others how it is doing.
@@ -32,7 +31,7 @@ type report struct {
 func reportKey(source string) string { return bus.SourcePrefix(source) + "report" }
 
 // loadReport returns the last report of a source, or the zero value if there is none.
-func loadReport(docs store.DocReader, shard uint64, e *Entry) (report, error) {
+func loadReport(docs bus.DocReader, shard uint64, e *Entry) (report, error) {
 	doc, err := docs.Doc(shard, reportKey(e.Spec.Name))
 	if err != nil || doc.Version == 0 {
 		return report{}, err

@@ -26,7 +26,7 @@ func TestRunWithTTLAndChanges(t *testing.T) {
 // beforeGrowth has the topics of a run without the records that caseRun.grow has appended behind their ends.
 type beforeGrowth struct{ *caseRun }
 
-// Partition implements engine.SourceTopics.
+// Partition implements bus.TopicReader.
 func (b beforeGrowth) Partition(topic string, number int32) (bus.Partition, error) {
 	p, err := b.caseRun.Partition(topic, number)
 	if err == nil {

@@ -50,7 +50,7 @@ func (spaciousStorage) Shortage() int64 { return 0 }
 
 // commitGate blocks the next epoch commit once it is armed.
 type commitGate struct {
-	manage.Documents
+	bus.ShardedDocs
 	mu      sync.Mutex
 	armed   bool
 	arrived chan bus.Txn
@@ -65,11 +65,11 @@ func (g *commitGate) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, er
 	g.armed = g.armed && !stop
 	g.mu.Unlock()
 	if !stop {
-		return g.Documents.Transact(ctx, t)
+		return g.ShardedDocs.Transact(ctx, t)
 	}
 	g.arrived <- t
 	<-g.release
-	result, err := g.Documents.Transact(context.WithoutCancel(ctx), t)
+	result, err := g.ShardedDocs.Transact(context.WithoutCancel(ctx), t)
 	g.outcome <- err
 	return result, err
 }
@@ -131,7 +131,7 @@ func (c *testCluster) open(config cluster.Config) *clusterNode {
 	}
 	own := node.Forwarding
 	s := &clusterNode{id: config.NodeID, node: node, own: own, managerDone: make(chan struct{}), ended: make(chan struct{})}
-	s.held = commitGate{Documents: own.Documents, arrived: make(chan bus.Txn, 1), release: make(chan struct{}), outcome: make(chan error, 1)}
+	s.held = commitGate{ShardedDocs: own.Documents, arrived: make(chan bus.Txn, 1), release: make(chan struct{}), outcome: make(chan error, 1)}
 	s.manager = manage.NewManager(manage.ManagerConfig{
 		SinkKinds: connectors.SinkKinds(),
 		Topics:    own.Topics, Docs: &s.held, Sinks: own.Topics, Clock: querytest.BubbleClock{}, Leaders: node.Leaders, Owner: s.id, Storage: spaciousStorage{own.Storage},

@@ -153,14 +153,14 @@ func TestResumeAfterDeletedRecords(t *testing.T) {
 
 // delayedDocs signals changes of the catalogue only when notify is called.
 type delayedDocs struct {
-	manage.Documents
+	bus.ShardedDocs
 	mu      sync.Mutex
 	changed chan struct{}
 }
 
 func (d *delayedDocs) DocsChanged(shard uint64) <-chan struct{} {
 	if shard != bus.MetaShard {
-		return d.Documents.DocsChanged(shard)
+		return d.ShardedDocs.DocsChanged(shard)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -188,7 +188,7 @@ func TestResumeThroughAnotherNode(t *testing.T) {
 			}
 			return fakebus.Pass
 		})
-		docs := &delayedDocs{Documents: b, changed: make(chan struct{})}
+		docs := &delayedDocs{ShardedDocs: b, changed: make(chan struct{})}
 		one := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Docs, c.Leaders = docs, nodeLeadership{s, "one"} })
 		if st := one.status("q"); one.Runs().Find("1") == nil || st.State != stateFailed {
 			t.Fatalf("the query has not failed: %+v", st)

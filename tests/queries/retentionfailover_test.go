@@ -8,7 +8,6 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/results/view"
 	"leat/queries/stored/catalogue"
@@ -90,7 +89,7 @@ func TestRetentionAfterFailover(t *testing.T) {
 }
 
 // firstOffset returns the first offset of a log; 0 if it does not exist yet.
-func firstOffset(topics engine.Topics, topic string) log.Offset {
+func firstOffset(topics bus.Topics, topic string) log.Offset {
 	p, err := topics.Partition(topic, 0)
 	if err != nil {
 		return 0

@@ -25,13 +25,13 @@ func (c *Clock) Sleep(d time.Duration) { c.slept.Add(int64(d)) }
 // Uptime implements server.Clock.
 func (c *Clock) Uptime() time.Duration { return time.Duration(time.Now().UnixNano() + c.slept.Load()) }
 
-// Now implements engine.Clock.
+// Now implements bus.Clock.
 func (c *Clock) Now() time.Time {
 	now := time.Now()
 	return withMonotonic(now.Add(c.Offset()), now.UnixNano())
 }
 
-// After implements engine.Clock. Nothing is sent while the node is frozen.
+// After implements bus.Clock. Nothing is sent while the node is frozen.
 func (c *Clock) After(d time.Duration) <-chan time.Time {
 	due := make(chan time.Time, 1)
 	time.AfterFunc(d, func() {

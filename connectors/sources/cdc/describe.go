@@ -3,6 +3,7 @@ package cdc
 import (
 	"strings"
 
+	"leat/log/bus"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )
@@ -43,7 +44,7 @@ func (d *driver) Describe(stored *source.Entry, seen source.Observed, s *source.
 }
 
 // tableStatus describes a table. If docs is nil, the result has only what the entry says.
-func (d *driver) tableStatus(docs store.DocReader, t source.TableEntry) source.TableStatus {
+func (d *driver) tableStatus(docs bus.DocReader, t source.TableEntry) source.TableStatus {
 	s := source.TableStatus{Name: t.Name, Topic: t.Topic, State: store.Waiting, Key: []string{}, Columns: []store.Column{}}
 	topic, exists := d.host.Topics.Topic(t.Topic)
 	if !exists || docs == nil {

@@ -23,8 +23,8 @@ import (
 	"leat/queries/source"
 )
 
-// Topics changes mirrored topics. Errors are faults.
-type Topics interface {
+// MirrorAdmin changes mirrored topics. Errors are faults.
+type MirrorAdmin interface {
 	// CreateMirror is idempotent.
 	CreateMirror(ctx context.Context, name string, partitions int32, policy bus.Retention) error
 	GrowMirror(ctx context.Context, name string, partitions int32) error
@@ -33,7 +33,7 @@ type Topics interface {
 
 // Cluster has what the sources need of their own cluster, besides source.Host.
 type Cluster struct {
-	Topics   Topics
+	Topics   MirrorAdmin
 	Registry *registry.Registry
 	Version  feature.Source
 }

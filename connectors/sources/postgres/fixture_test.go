@@ -378,7 +378,7 @@ func (s *fixture) awaitSlot(condition string) {
 
 // gate can hold back the writes of a source to its log.
 type gate struct {
-	store.Documents
+	bus.Documents
 	hold atomic.Pointer[func(context.Context, bus.Txn)]
 }
 

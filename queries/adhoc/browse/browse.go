@@ -37,14 +37,6 @@ const (
 	recordBytes = 256     // assumed size of a record that has not been read, and of a Record without its value
 )
 
-// Topics is the log. Errors are faults.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
-}
-
 // Formats finds the format of a topic's records. Errors are faults.
 type Formats interface {
 	Source(ctx context.Context, q codecs.FormatSpec) (codecs.Format, error)
@@ -52,7 +44,7 @@ type Formats interface {
 
 // Browser reads records of topics for display. It is safe for concurrent use.
 type Browser struct {
-	Topics  Topics
+	Topics  bus.Topics
 	Formats Formats // nil: all records are JSON
 }
 
@@ -235,7 +227,7 @@ func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 }
 
 // read decodes up to limit records of a partition. When the deadline of ctx passes, it keeps the records read so far.
-func (s *scan) read(ctx context.Context, topics Topics, p int32, from, end log.Offset, limit int) error {
+func (s *scan) read(ctx context.Context, topics bus.Topics, p int32, from, end log.Offset, limit int) error {
 	var buf []byte
 	for from < end && limit > 0 && s.hold(max(len(buf), min(int(end-from)*recordBytes, readAtATime))) &&
 		ctx.Err() == nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // slowTopics delays the reading of each partition by a second, like a wait for memory.
-type slowTopics struct{ Topics }
+type slowTopics struct{ bus.Topics }
 
 func (s slowTopics) Partition(topic string, partition int32) (bus.Partition, error) {
 	time.Sleep(time.Second)

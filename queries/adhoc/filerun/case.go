@@ -18,6 +18,7 @@ import (
 	"leat/codecs/recordfile"
 	"leat/internal/fault"
 	"leat/internal/usertext"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/sink"
@@ -121,7 +122,7 @@ type Result struct {
 
 // Run runs the case and compares the results with the expected ones. With update it writes the
 // expected files instead, and removes those of empty logs.
-func (c *Case) Run(ctx context.Context, clock engine.Clock, kinds sink.Kinds, update bool) Result {
+func (c *Case) Run(ctx context.Context, clock bus.Clock, kinds sink.Kinds, update bool) Result {
 	r := Result{Name: c.Name, File: c.Spec}
 	var put [len(expectedEnds)][][]byte
 	r.Rows, r.Err = c.run(ctx, clock, kinds, &put, func(w spec.Warnings) { r.Warnings = w })
@@ -144,7 +145,7 @@ func (c *Case) Run(ctx context.Context, clock engine.Clock, kinds sink.Kinds, up
 }
 
 func (c *Case) run(
-	ctx context.Context, clock engine.Clock, kinds sink.Kinds, put *[len(expectedEnds)][][]byte,
+	ctx context.Context, clock bus.Clock, kinds sink.Kinds, put *[len(expectedEnds)][][]byte,
 	warned func(spec.Warnings),
 ) (checkpoint.RowCounts, error) {
 	spec, err := readJSON(c.Spec)

@@ -300,7 +300,7 @@ func (w *watchedReader) enter() error {
 	return nil
 }
 
-// fileTopics has the topics of a run. It implements engine.SourceTopics.
+// fileTopics has the topics of a run. It implements bus.TopicReader.
 type fileTopics map[string]*fileTopic
 
 func (s fileTopics) of(name string) (*fileTopic, error) {
@@ -310,7 +310,7 @@ func (s fileTopics) of(name string) (*fileTopic, error) {
 	return nil, fault.New(fault.NotFound, "unknown_topic", "there is no input for topic %q", name)
 }
 
-// Topic implements engine.SourceTopics.
+// Topic implements bus.TopicReader.
 func (s fileTopics) Topic(name string) (bus.Topic, bool) {
 	if f := s[name]; f != nil {
 		return f.topic, true
@@ -318,7 +318,7 @@ func (s fileTopics) Topic(name string) (bus.Topic, bool) {
 	return bus.Topic{}, false
 }
 
-// Partition implements engine.SourceTopics.
+// Partition implements bus.TopicReader.
 func (s fileTopics) Partition(topic string, p int32) (bus.Partition, error) {
 	f, err := s.of(topic)
 	if err != nil {
@@ -327,7 +327,7 @@ func (s fileTopics) Partition(topic string, p int32) (bus.Partition, error) {
 	return f.info(p)
 }
 
-// Read implements engine.SourceTopics.
+// Read implements bus.TopicReader.
 func (s fileTopics) Read(topic string, p int32, from log.Offset, _ int, buf []byte) (log.Frames, error) {
 	f, err := s.of(topic)
 	if err != nil {
@@ -336,7 +336,7 @@ func (s fileTopics) Read(topic string, p int32, from log.Offset, _ int, buf []by
 	return f.read(p, from, buf)
 }
 
-// Wait implements engine.SourceTopics.
+// Wait implements bus.TopicReader.
 func (s fileTopics) Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error) {
 	f, err := s.of(topic)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/recordfile"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/sink"
@@ -49,7 +50,7 @@ type Config struct {
 	// NowMs is the value of now(). If it is nil, that is AppendMs, or else the time of Clock at the start. In a query with
 	// now(), it also takes the place of an AppendMs of 0.
 	NowMs   *int64
-	Clock   engine.Clock // affects how often output is delivered
+	Clock   bus.Clock // affects how often output is delivered
 	Options engine.Options
 	Output  engine.Output
 	// SinkKinds is required if the spec may have a sink. The sink is checked, but not written to.

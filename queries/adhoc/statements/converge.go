@@ -24,21 +24,15 @@ func (x *Executor) Converge(ctx context.Context, r Request, s sql.Statement) (re
 }
 
 // Over returns an executor for Converge that changes the definitions of another manager, which has other topics.
-func (x *Executor) Over(m *manage.Manager, topics KnownTopics) *Executor {
+func (x *Executor) Over(m *manage.Manager, topics bus.TopicReader) *Executor {
 	c := x.config
 	c.Queries, c.Log = m, logOver{c.Log, topics}
 	return New(c)
 }
 
-// KnownTopics are the topics of Executor.Over.
-type KnownTopics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, partition int32) (bus.Partition, error)
-}
-
 type logOver struct {
 	tablewrite.Log
-	topics KnownTopics
+	topics bus.TopicReader
 }
 
 func (l logOver) Topic(name string) (bus.Topic, bool) { return l.topics.Topic(name) }

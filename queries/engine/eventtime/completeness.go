@@ -84,9 +84,9 @@ type timeSources []timeSource
 
 // timeSourceEnv holds the dependencies that a job's timeSources share.
 type timeSourceEnv struct {
-	topics   Topics
+	topics   bus.Topics
 	finder   *moments.Finder
-	clock    Clock
+	clock    bus.Clock
 	mirrors  *mirrors.Reader
 	writers  Writers                       // finds upstream queries; nil if there are none
 	cutClock func(*plan.Source) (ms int64) // returns the source database's time at an input's current cut
@@ -138,7 +138,7 @@ func (list timeSources) completeUpTo(
 // topicTime is the timeSource of a plain topic. A partition that has been read to its end is complete up to the log
 // time of its shard. Any other partition is complete up to the append time of its next unread record.
 type topicTime struct {
-	topics  Topics
+	topics  bus.Topics
 	topic   string
 	bounded bool // true if the job stops at fixed offsets, and so ignores newly added partitions
 	buf     []byte

@@ -9,6 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/source/mirrors"
 	"leat/queries/stored/checkpoint"
 )
@@ -38,8 +39,8 @@ const (
 // idleDetector finds idle partitions.
 type idleDetector struct {
 	*timedSources
-	topics   Topics
-	clock    Clock
+	topics   bus.Topics
+	clock    bus.Clock
 	mirrors  *mirrors.Reader
 	openedMs int64 // when the partition readers were created
 	// stateful is true if the operators keep state, or another query reads the results. Otherwise nothing waits for a

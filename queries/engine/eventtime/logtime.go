@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/dataflow"
+	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
 )
@@ -29,7 +30,7 @@ import (
 // logTimeFollower advances the watermarks of partitions with the log time. The zero value does nothing.
 type logTimeFollower struct {
 	plan      *plan.Plan
-	clock     Clock
+	clock     bus.Clock
 	sources   *timedSources
 	operators waitingOperators
 	stateful  bool

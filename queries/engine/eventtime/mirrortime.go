@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"leat/dataflow"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/source/mirrors"
 	"leat/queries/stored/checkpoint"
@@ -16,9 +17,9 @@ import (
 // Otherwise the partition is complete up to the confirmed time or the timestamp of its next unread record, whichever is
 // earlier.
 type mirrorTime struct {
-	topics  Topics
+	topics  bus.Topics
 	mirrors *mirrors.Reader
-	clock   Clock
+	clock   bus.Clock
 	topic   string
 	bounded bool // true if the job stops at fixed offsets, and so ignores newly added partitions
 }

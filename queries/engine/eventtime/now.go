@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/dataflow"
+	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
 )
@@ -30,7 +31,7 @@ type timeEnv struct {
 	sources   timeSources                    // the inputs from which now() is derived; nil if now() is fixed or unused
 	positions func() [][]checkpoint.Position // returns how far the job has read each source
 	noteDue   func()                         // called when now() has advanced enough to emit a pending row
-	clock     Clock
+	clock     bus.Clock
 }
 
 // timedOperators is the part of dataflow.Graph that depends on now().

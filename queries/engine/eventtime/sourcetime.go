@@ -17,9 +17,9 @@ import (
 // sourceTime is the timeSource of a topic that a database source writes. It uses the database's time: the time of the
 // cut if the topic has been read up to the cut, and otherwise the commit time of the next unread record.
 type sourceTime struct {
-	topics Topics
+	topics bus.Topics
 	finder *moments.Finder
-	clock  Clock
+	clock  bus.Clock
 	topic  bus.Topic
 	// cutClock returns the source database's time at the cut that the job is reading, which may not be the newest cut.
 	cutClock func() (ms int64)

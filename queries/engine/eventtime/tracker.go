@@ -6,6 +6,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine/internal/input"
 	"leat/queries/plan"
 	"leat/queries/source/mirrors"
@@ -16,8 +17,8 @@ import (
 // Config is what a Tracker needs from its job.
 type Config struct {
 	Plan      *plan.Plan
-	Topics    Topics
-	Clock     Clock
+	Topics    bus.Topics
+	Clock     bus.Clock
 	Finder    *moments.Finder
 	Writers   Writers // finds upstream queries; nil if there are none
 	Mirrors   *mirrors.Reader

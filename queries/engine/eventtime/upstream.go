@@ -7,6 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/spec"
 	"leat/queries/stored/checkpoint"
@@ -70,8 +71,8 @@ const (
 type upstream struct {
 	*timedSources
 	writers Writers // finds the upstream queries; may be nil
-	topics  Topics
-	clock   Clock
+	topics  bus.Topics
+	clock   bus.Clock
 	links   []link
 
 	read     log.Offset // the sum of the read offsets of all partitions at the last poll

@@ -6,24 +6,19 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	"leat/internal/memory"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/plan"
 )
-
-// Clock limits the wait for a slot.
-type Clock interface {
-	After(d time.Duration) <-chan time.Time
-}
 
 // Cache has the chunks that the queries of a node share. Its memory is limited: beyond the limit, chunks without users
 // are evicted. It is safe for concurrent use.
 type Cache struct {
 	max   int64
 	pool  *memory.Pool
-	clock Clock
+	clock bus.Clock
 
 	mu         sync.Mutex
 	bytes      int64 // of the chunks in all feeds
@@ -64,7 +59,7 @@ const (
 
 // New returns a cache that evicts chunks without users beyond max bytes, or earlier if pool is short of memory. pool
 // and clock may be nil.
-func New(max int64, pool *memory.Pool, clock Clock) *Cache {
+func New(max int64, pool *memory.Pool, clock bus.Clock) *Cache {
 	c := &Cache{max: max, pool: pool, clock: clock, feeds: map[feedKey]*feed{}}
 	pool.Track(func() int64 {
 		c.mu.Lock()

@@ -11,14 +11,8 @@ import (
 	"leat/queries/source/mirrors"
 )
 
-// MirrorTopics are the topics that MirrorCause examines.
-type MirrorTopics interface {
-	output.Reader
-	Partition(topic string, p int32) (bus.Partition, error)
-}
-
 // MirrorCause says why the topic of a Kafka source is not up to date. It returns the zero Wait if it is.
-func MirrorCause(topics MirrorTopics, mirror bus.Topic, p *source.Progress, age mirrors.Age, now time.Time) Wait {
+func MirrorCause(topics bus.TopicReader, mirror bus.Topic, p *source.Progress, age mirrors.Age, now time.Time) Wait {
 	name := mirror.Source()
 	isOld := func(ms int64) bool { return now.Sub(time.UnixMilli(ms)) >= StaleAfter }
 	if cause := SourceCause(name, p, now); cause.Reason != "" {

@@ -31,13 +31,10 @@ type Report struct {
 // SinkKey identifies a sink among those of all versions of a query.
 func SinkKey(to sink.Sink) string { return string(to.Log) + " " + to.String() }
 
-// Clock tells how long a wait has lasted.
-type Clock interface{ Now() time.Time }
-
 // Monitor records what the job and the sinks of a run are doing. It is safe for concurrent use.
 type Monitor struct {
 	query    Subject
-	clock    Clock
+	clock    bus.Clock
 	records  atomic.Pointer[recordWatch] // may be nil
 	warnings atomic.Pointer[[]string]    // see Warn
 	plan     atomic.Pointer[plan.Plan]   // nil before the first job
@@ -68,7 +65,7 @@ type waitingSink struct {
 }
 
 // New returns the monitor of a run that is starting now.
-func New(query Subject, clock Clock) *Monitor {
+func New(query Subject, clock bus.Clock) *Monitor {
 	return &Monitor{query: query, clock: clock, phaseSince: clock.Now(), sinks: map[string]waitingSink{}}
 }
 

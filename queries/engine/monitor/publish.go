@@ -22,15 +22,9 @@ type reportRecord struct {
 // ReportKey returns the key of the document with the report of a version.
 func ReportKey(id string) string { return "waiting/" + id }
 
-// Documents are the replicated documents. A missing one has version 0. Errors are faults.
-type Documents interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-}
-
 // Publisher shares the report of a run with the other nodes.
 type Publisher struct {
-	Docs  Documents
+	Docs  bus.Documents
 	Shard uint64
 	ID    string // of the version that runs
 	Owner string // prefix of the owner names of its jobs on this node
@@ -59,7 +53,7 @@ func (p *Publisher) Publish(ctx context.Context, r Report, generation uint64) er
 }
 
 // Published returns the report that the node which runs a query has published. saved is the checkpoint of the query.
-func Published(docs Documents, shard uint64, id string, saved *checkpoint.Checkpoint) (Report, error) {
+func Published(docs bus.Documents, shard uint64, id string, saved *checkpoint.Checkpoint) (Report, error) {
 	doc, err := docs.Doc(shard, ReportKey(id))
 	if err != nil || doc.Version == 0 {
 		return Report{}, err

@@ -13,13 +13,6 @@ import (
 	"leat/queries/spec"
 )
 
-// Topics is the replicated log. Errors are faults.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-}
-
 // recordWatch compares a running query with the newest records of its sources, so that its status has a warning for as
 // long as a table lacks a column or values have the wrong type.
 type recordWatch struct {
@@ -36,7 +29,7 @@ type recordWatch struct {
 }
 
 // WatchRecords makes the report warn of source records that do not fit the plan of the job.
-func (m *Monitor) WatchRecords(topics Topics, p *plan.Plan) {
+func (m *Monitor) WatchRecords(topics bus.TopicReader, p *plan.Plan) {
 	var w *recordWatch // stays nil if no record can lead to a warning
 	if p.ExpectsKinds() || p.SourceTables() != nil || p.MarkerWarning() != "" || p.InfersFloats() ||
 		slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return s.Debezium }) {

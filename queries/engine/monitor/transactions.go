@@ -41,7 +41,7 @@ func WithTransaction(waits []Wait, w Wait) []Wait {
 
 // OldestHold returns the oldest open transaction that withholds records of a topic, or nil. It stops at a partition
 // that cannot be read, because each further one could take as long to fail. Whoever reads the records reports that.
-func OldestHold(topics Topics, name string) (oldest *bus.Hold) {
+func OldestHold(topics bus.TopicReader, name string) (oldest *bus.Hold) {
 	topic, _ := topics.Topic(name)
 	for p := int32(0); p < topic.Partitions && !topic.Internal && !topic.Owned; p++ {
 		at, err := topics.Partition(name, p)

@@ -7,7 +7,6 @@
 package statecopy
 
 import (
-	"context"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
@@ -17,28 +16,13 @@ import (
 	"leat/queries/engine"
 	"leat/queries/node/localstore"
 	"leat/queries/node/supervisor"
-	"leat/queries/output"
 )
-
-// Topics is the replicated log. Errors are faults.
-type Topics interface {
-	output.Reader
-	Partition(topic string, p int32) (bus.Partition, error)
-	// Barrier returns once everything acknowledged before the call is visible to local reads of a shard, of the shards
-	// of some topics, and of the catalogue.
-	Barrier(ctx context.Context, shard uint64, topics ...string) error
-}
-
-// Documents are the replicated documents, which include checkpoints. Errors are faults.
-type Documents interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-}
 
 // Config has what Copies need. Only Keeps, Spare and Memory may be nil.
 type Config struct {
 	supervisor.Node
-	Topics Topics
-	Docs   Documents
+	Topics bus.Topics
+	Docs   bus.DocReader
 	Stores localstore.Folder
 	// Jobs returns the shard of each version of a query that has a job or may get one, by ID. With an error, some may be
 	// missing.

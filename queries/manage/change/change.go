@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"leat/internal/feature"
-	"leat/queries/engine"
+	"leat/log/bus"
 	"leat/queries/manage/internal/dependencies"
 	"leat/queries/manage/internal/runner"
 	"leat/queries/manage/status"
@@ -20,17 +20,6 @@ import (
 	"leat/queries/stored/sqlcatalog"
 )
 
-// Documents is the replicated document store that holds the catalogue and the checkpoints. Its errors have a
-// fault.Kind.
-type Documents interface {
-	catalogue.Documents
-	// UsableShards returns the shards on which the logs and the checkpoint of a new query may be placed. There is at
-	// least one.
-	UsableShards() []uint64
-	// DataShards returns all data shards.
-	DataShards() []uint64
-}
-
 // Statuses reports the runtime status of a version of a query. status.Reader implements it.
 type Statuses interface {
 	StatusOf(v *catalogue.Query, withAges bool) (status.Status, error)
@@ -39,9 +28,9 @@ type Statuses interface {
 
 // Config configures a Service. The fields from Topics to SourceOrigin are documented in manage.ManagerConfig.
 type Config struct {
-	Topics       engine.Topics
-	Docs         Documents
-	Sinks        topic.Topics
+	Topics       bus.Topics
+	Docs         bus.ShardedDocs
+	Sinks        topic.Producer
 	SinkKinds    sink.Kinds
 	Formats      plan.Formats
 	Version      feature.Source

@@ -11,7 +11,6 @@ import (
 	"leat/internal/feature"
 	"leat/internal/usertext"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/engine/monitor"
 	"leat/queries/manage/authz"
 	"leat/queries/plan"
@@ -26,8 +25,8 @@ import (
 // and queries. It changes nothing, and is safe for concurrent use. Jobs do not run these plans: a job gets its plan
 // from catalogue.Catalogue.Compile, which uses the definitions stored with the query.
 type compiler struct {
-	topics    engine.Topics
-	docs      Documents
+	topics    bus.Topics
+	docs      bus.ShardedDocs
 	catalogue *catalogue.Catalogue
 	version   feature.Source
 	formats   plan.Formats

@@ -11,7 +11,6 @@ import (
 	"leat/internal/howto"
 	"leat/internal/usertext"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/manage/authz"
 	"leat/queries/plan"
 	"leat/queries/results/sweep"
@@ -25,10 +24,10 @@ import (
 // only changes the catalogue and creates the topics of sinks. The runner of each node then starts and stops jobs to
 // match the catalogue. The editor needs no state or lock, because the catalogue serializes concurrent changes.
 type editor struct {
-	clock       engine.Clock
-	topics      engine.Topics
-	docs        Documents
-	sinks       topic.Topics // creates the topics that sinks write to; if nil, the editor creates none
+	clock       bus.Clock
+	topics      bus.Topics
+	docs        bus.ShardedDocs
+	sinks       topic.Producer // creates the topics that sinks write to; if nil, the editor creates none
 	kinds       sink.Kinds
 	catalogue   *catalogue.Catalogue
 	compiler    *compiler

@@ -7,14 +7,13 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/plan/sample"
 	"leat/queries/stored/catalogue"
 )
 
 // formatHistory implements sourcebind.History.
 type formatHistory struct {
-	topics    engine.Topics
+	topics    bus.Topics
 	catalogue *catalogue.Catalogue
 }
 

@@ -8,7 +8,6 @@ import (
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/manage/authz"
 	"leat/queries/manage/internal/runner"
 	"leat/queries/results/sweep"
@@ -24,8 +23,8 @@ type lifecycle struct {
 	compiler   *compiler
 	runs       runner.Runs
 	statuses   Statuses
-	topics     engine.Topics
-	docs       Documents
+	topics     bus.Topics
+	docs       bus.ShardedDocs
 	catalogue  *catalogue.Catalogue
 	losses     sweep.Losses
 	placer     *placer

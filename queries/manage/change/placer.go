@@ -13,7 +13,6 @@ import (
 	"leat/internal/howto"
 	"leat/internal/iolock"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/manage/internal/placement"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
@@ -44,10 +43,10 @@ const loadCacheTTL = 2 * time.Second
 // A query keeps its shard, so a shard counts for its usual node. Its present leader may be a stand-in, as after the
 // start of a cluster or the restart of a node.
 type placer struct {
-	docs        Documents
+	docs        bus.ShardedDocs
 	catalogue   *catalogue.Catalogue
 	version     feature.Source
-	clock       engine.Clock
+	clock       bus.Clock
 	nodeOf      func(shard uint64) string // the node that runs the queries of a shard, or ""
 	usualNodeOf func(shard uint64) string // the node that runs them while all nodes are healthy, or ""
 	stateBytes  int64                     // a node's memory for query state; assumed equal on all nodes

@@ -27,8 +27,8 @@ type rebuilder struct {
 	follower      *tableFollower
 	tablesChanged <-chan struct{} // signals that a job is blocked because a source table has changed
 	node          supervisor.Node
-	topics        engine.Topics
-	docs          Documents
+	topics        bus.Topics
+	docs          bus.ShardedDocs
 	catalogue     *catalogue.Catalogue
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/log/bus"
 	"leat/queries/engine/monitor"
 	"leat/queries/manage/internal/runner"
 	"leat/queries/plan"
@@ -36,7 +37,7 @@ type tableFollower struct {
 	readerGuard  *readerGuard
 	startRebuild func(ctx context.Context, q *catalogue.Query) error
 	logger       *slog.Logger
-	docs         Documents
+	docs         bus.ShardedDocs
 	catalogue    *catalogue.Catalogue
 	compiler     *compiler
 }

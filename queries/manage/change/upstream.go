@@ -8,7 +8,6 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/manage/authz"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -22,7 +21,7 @@ import (
 
 // queryResolver implements spec.Others. It looks up upstream queries in the catalogue.
 type queryResolver struct {
-	topics    engine.Topics
+	topics    bus.Topics
 	catalogue *catalogue.Catalogue
 	ctx       context.Context
 }

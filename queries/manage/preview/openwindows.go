@@ -132,29 +132,32 @@ func (pv *Previewer) flushWindows(
 // reach them: result rows and the checkpoint stay in memory, and the rest is dropped. stateCopy needs no lock, because
 // the job writes from one goroutine.
 type stateCopy struct {
-	engine.Topics
+	bus.Topics
 
 	results string // the name of the topic that holds the query's results
 	rows    *previewRows
 	doc     bus.Doc // the document that holds the query's checkpoint
 }
 
-// CreateInternal implements engine.Topics. The logs exist already.
+// CreateInternal implements bus.Topics. The logs exist already.
 func (c *stateCopy) CreateInternal(_ context.Context, name string, _ uint64) (bus.Topic, error) {
 	topic, _ := c.Topic(name)
 	return topic, nil
 }
 
-// Barrier implements engine.Topics. There is nothing to wait for, as the job starts from the copied checkpoint.
+// Barrier implements bus.Topics. There is nothing to wait for, as the job starts from the copied checkpoint.
 func (c *stateCopy) Barrier(ctx context.Context, _ uint64, _ ...string) error { return ctx.Err() }
 
-// Doc implements engine.Documents. The only document is the checkpoint.
+// Doc implements bus.Documents. The only document is the checkpoint.
 func (c *stateCopy) Doc(uint64, string) (bus.Doc, error) { return c.doc, nil }
 
-// DocsChanged implements engine.Documents. Nobody else changes the checkpoint.
+// Docs implements bus.Documents. A job lists no documents.
+func (c *stateCopy) Docs(uint64, string) ([]bus.Doc, error) { return nil, nil }
+
+// DocsChanged implements bus.Documents. Nobody else changes the checkpoint.
 func (c *stateCopy) DocsChanged(uint64) <-chan struct{} { return nil }
 
-// Transact implements engine.Documents.
+// Transact implements bus.Documents.
 func (c *stateCopy) Transact(_ context.Context, t bus.Txn) (result bus.TxnResult, err error) {
 	for _, a := range t.Appends {
 		result.Bases = append(result.Bases, log.Offset(0))

@@ -59,8 +59,8 @@ type Result struct {
 // Config configures a Previewer.
 type Config struct {
 	Node       supervisor.Node
-	Topics     engine.Topics
-	Docs       engine.Documents
+	Topics     bus.Topics
+	Docs       bus.Documents
 	Catalogue  *catalogue.Catalogue
 	Writers    *writers.Index
 	Options    engine.Options
@@ -81,8 +81,8 @@ type Config struct {
 type Previewer struct {
 	config    Config
 	node      supervisor.Node
-	topics    engine.Topics
-	docs      engine.Documents
+	topics    bus.Topics
+	docs      bus.Documents
 	catalogue *catalogue.Catalogue
 }
 
@@ -230,7 +230,7 @@ func (pv *Previewer) SampleOf(ctx context.Context, draft spec.Draft) (rows [][]b
 
 // startAtLast sets the start offsets of input s so that only its newest records are read, at most the given number.
 // notice tells the user about the skipped records. It is "" if none are skipped.
-func startAtLast(ctx context.Context, s *plan.Source, topics engine.Topics, records int64) (notice string, err error) {
+func startAtLast(ctx context.Context, s *plan.Source, topics bus.Topics, records int64) (notice string, err error) {
 	start, err := sample.NewReader(ctx, topics, topics).LastRecords(s.Topic, records)
 	if err != nil {
 		return "", err

@@ -21,8 +21,8 @@ import (
 
 // progressReader fills in the parts of a status that come from the checkpoint and the logs.
 type progressReader struct {
-	topics    Topics
-	clock     engine.Clock
+	topics    bus.Topics
+	clock     bus.Clock
 	startedAt time.Time // when this node started
 	// buffers is a pool of *[]byte read buffers. Clients poll the status, and finding the age of one record requires
 	// reading the whole frame (batch of records) that contains it.

@@ -3,9 +3,7 @@
 package status
 
 import (
-	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/manage/internal/runner"
 	"leat/queries/node/supervisor"
 	"leat/queries/results/writers"
@@ -17,18 +15,11 @@ import (
 	"leat/queries/stored/sqlcatalog"
 )
 
-// Topics is the replicated log. Its errors have a fault.Kind.
-type Topics interface {
-	engine.Topics
-	// Lag returns the number of readable records in the offset range [startOffset, p.Next).
-	Lag(topic string, p bus.Partition, startOffset log.Offset) (int64, error)
-}
-
 // Config configures a Reader.
 type Config struct {
 	Node        supervisor.Node
-	Topics      Topics
-	Docs        catalogue.Documents
+	Topics      bus.Topics
+	Docs        bus.Documents
 	Spaces      sink.Namespaces
 	Catalogue   *catalogue.Catalogue
 	Checkpoints *checkpoint.Cache
@@ -57,8 +48,8 @@ type Reader struct {
 
 	config    Config
 	node      supervisor.Node
-	topics    Topics
-	docs      catalogue.Documents
+	topics    bus.Topics
+	docs      bus.Documents
 	catalogue *catalogue.Catalogue
 	progress  progressReader
 }

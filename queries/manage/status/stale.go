@@ -85,8 +85,8 @@ func (st *staleness) stale(now time.Time) *monitor.Stale {
 // ageReader reports how old the results of queries are. It is safe for concurrent use.
 type ageReader struct {
 	node           supervisor.Node
-	topics         Topics
-	docs           catalogue.Documents
+	topics         bus.Topics
+	docs           bus.Documents
 	catalogue      *catalogue.Catalogue
 	sourceProgress func(name string) (source.Progress, error) // nil disables staleness checks of sources
 	health         Health                                     // nil if the node always serves all shards
@@ -406,7 +406,7 @@ func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
 // rebuilding the downstream query against that version has failed. The parameter problem is the rebuild's error
 // message.
 func failedRebuildCause(
-	topics Topics, docs catalogue.Documents, reader, writer *catalogue.Query, problem string,
+	topics bus.Topics, docs bus.Documents, reader, writer *catalogue.Query, problem string,
 ) monitor.Wait {
 	var renames []string
 	for i := range writer.Tables {

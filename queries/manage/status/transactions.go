@@ -92,7 +92,7 @@ func (sr *Reader) writersOf(q *catalogue.Query) (list []*catalogue.Query) {
 }
 
 // blockingTxnOf returns the oldest open transaction in the topics that q reads continuously.
-func blockingTxnOf(topics Topics, q *catalogue.Query) (oldest blockingTxn) {
+func blockingTxnOf(topics bus.Topics, q *catalogue.Query) (oldest blockingTxn) {
 	if q.Parsed == nil {
 		return oldest
 	}

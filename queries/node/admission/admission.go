@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"leat/internal/memory"
+	"leat/log/bus"
 )
 
 // Work classifies what a query is about to do.
@@ -59,17 +60,11 @@ const (
 	crowdedBytes = 2 << 20
 )
 
-// Clock times the turns.
-type Clock interface {
-	Now() time.Time
-	After(d time.Duration) <-chan time.Time
-}
-
 // Controller grants leases on a part of a pool. It is safe for concurrent use. A nil Controller has no limit.
 type Controller struct {
 	pool         *memory.Pool
 	divisor, max int64
-	clock        Clock
+	clock        bus.Clock
 
 	mu        sync.Mutex
 	open      int64 // leases
@@ -82,7 +77,7 @@ type Controller struct {
 
 // NewController returns a controller whose holders share the limit of a pool divided by divisor, and at most max bytes.
 // It returns nil for a nil pool.
-func NewController(pool *memory.Pool, divisor, max int64, clock Clock) *Controller {
+func NewController(pool *memory.Pool, divisor, max int64, clock bus.Clock) *Controller {
 	if pool == nil {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // Leaders knows which shards this node leads.
@@ -17,16 +18,10 @@ type Leaders interface {
 	LeadersChanged() <-chan struct{}
 }
 
-// Clock is the source of wall time.
-type Clock interface {
-	Now() time.Time
-	After(d time.Duration) <-chan time.Time
-}
-
 // Node is what background work needs to know about the node that it runs on.
 type Node struct {
 	Leaders Leaders // nil if the node leads all shards
-	Clock   Clock
+	Clock   bus.Clock
 	Logger  *slog.Logger
 }
 

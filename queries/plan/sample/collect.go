@@ -6,6 +6,7 @@ import (
 
 	"leat/internal/memory"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 )
 
@@ -50,7 +51,7 @@ func meterOf(ctx context.Context) memory.Meter {
 }
 
 // NewReader returns a reader whose samples count in the meter of ctx. records is nil if there are none.
-func NewReader(ctx context.Context, topics Topics, records output.Reader) Reader {
+func NewReader(ctx context.Context, topics bus.TopicReader, records output.Reader) Reader {
 	return Reader{topics: topics, records: records, memory: meterOf(ctx)}
 }
 

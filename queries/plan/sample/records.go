@@ -13,15 +13,9 @@ import (
 	"leat/queries/spec"
 )
 
-// Topics is the table of topics.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-}
-
 // Reader reads samples from topics.
 type Reader struct {
-	topics  Topics
+	topics  bus.TopicReader
 	records output.Reader // nil if there are none
 	memory  memory.Meter
 }

@@ -14,7 +14,6 @@ import (
 	"leat/queries/expr"
 	"leat/queries/output"
 	"leat/queries/plan/internal/sourcebind"
-	"leat/queries/plan/sample"
 	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
@@ -26,7 +25,7 @@ import (
 // plan.Names and plan.Semantics, which document them.
 type Config struct {
 	Kinds               sink.Kinds // the kinds of sinks, used to parse the spec's field "sink"
-	Topics              sample.Topics
+	Topics              bus.TopicReader
 	Formats             sink.Formats
 	Brokers             Brokers
 	Targets             TargetCheck // decides where the query may write; nil allows every target

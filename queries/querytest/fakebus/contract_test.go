@@ -26,9 +26,9 @@ const (
 // contract checks what queries rely on. Each check begins with an empty internal topic "$t".
 type contract struct {
 	*testing.T
-	topics  manage.Topics
-	docs    manage.Documents
-	sinks   topic.Topics
+	topics  manage.TopicAdmin
+	docs    bus.ShardedDocs
+	sinks   topic.Producer
 	setTime func(ms int64)
 }
 

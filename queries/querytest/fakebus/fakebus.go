@@ -134,7 +134,7 @@ func (b *Bus) CreateOwned(_ context.Context, name string, shard uint64) (bus.Top
 	return b.topics[name].Topic, nil
 }
 
-// CreateInternal implements engine.Topics.
+// CreateInternal implements bus.Topics.
 func (b *Bus) CreateInternal(_ context.Context, name string, shard uint64) (bus.Topic, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -230,7 +230,7 @@ func (b *Bus) append(a bus.Append) (log.Offset, error) {
 	return t.parts[a.Partition].Append(log.Batch{RaftIndex: b.mark, TimeMs: b.timeMs, Blocks: []log.Block{a.Block}})
 }
 
-// Topic implements engine.Topics.
+// Topic implements bus.Topics.
 func (b *Bus) Topic(name string) (bus.Topic, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -270,7 +270,7 @@ func (b *Bus) partition(name string, p int32) (*topic, *log.Partition, error) {
 	return t, t.parts[p], nil
 }
 
-// Partition implements engine.Topics.
+// Partition implements bus.Topics.
 func (b *Bus) Partition(name string, p int32) (bus.Partition, error) {
 	t, part, err := b.partition(name, p)
 	if err != nil {
@@ -301,7 +301,7 @@ func (b *Bus) Trim(name string, p int32, before log.Offset) error {
 	return nil
 }
 
-// Read implements engine.Topics.
+// Read implements bus.Topics.
 func (b *Bus) Read(name string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 	_, part, err := b.partition(name, p)
 	if err != nil {
@@ -311,7 +311,7 @@ func (b *Bus) Read(name string, p int32, from log.Offset, maxBytes int, buf []by
 	return part.ReadFiltered(filter, from, maxBytes, buf, true)
 }
 
-// Wait implements engine.Topics.
+// Wait implements bus.Topics.
 func (b *Bus) Wait(name string, p int32, after log.Offset) (<-chan struct{}, error) {
 	_, part, err := b.partition(name, p)
 	if err != nil {
@@ -332,7 +332,7 @@ func (b *Bus) AskedQuiet() int {
 	return b.asked
 }
 
-// Quiet implements engine.Topics.
+// Quiet implements bus.Topics.
 func (b *Bus) Quiet(ctx context.Context, name string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error) {
 	t, part, err := b.partition(name, p)
 	if err != nil {
@@ -344,7 +344,7 @@ func (b *Bus) Quiet(ctx context.Context, name string, p int32, spanMs int64) (le
 	return spanMs - (b.nowMs - t.last[p]), part.Next(), ctx.Err()
 }
 
-// LogTimes implements engine.Topics. It counts as a call of Quiet.
+// LogTimes implements bus.Topics. It counts as a call of Quiet.
 func (b *Bus) LogTimes(ctx context.Context, name string, _ int64) (list []bus.PartitionTime, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -363,7 +363,7 @@ func (b *Bus) LogTimes(ctx context.Context, name string, _ int64) (list []bus.Pa
 	return list, ctx.Err()
 }
 
-// OffsetAtTime implements engine.Topics.
+// OffsetAtTime implements bus.Topics.
 func (b *Bus) OffsetAtTime(name string, p int32, ms int64) (log.Offset, error) {
 	_, part, err := b.partition(name, p)
 	if err != nil {
@@ -372,7 +372,7 @@ func (b *Bus) OffsetAtTime(name string, p int32, ms int64) (log.Offset, error) {
 	return part.OffsetAtTime(ms)
 }
 
-// Barrier implements engine.Topics: everything is visible at once.
+// Barrier implements bus.Topics: everything is visible at once.
 func (b *Bus) Barrier(ctx context.Context, _ uint64, _ ...string) error { return ctx.Err() }
 
 // Doc implements queries.Documents.

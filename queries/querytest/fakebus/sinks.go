@@ -12,7 +12,7 @@ import (
 	"leat/log/bus"
 )
 
-// Sinks implements topic.Topics. It is safe for concurrent use.
+// Sinks implements topic.Producer. It is safe for concurrent use.
 type Sinks struct {
 	bus   *Bus
 	mu    sync.Mutex
@@ -32,7 +32,7 @@ type seenAppend struct {
 	base log.Offset
 }
 
-// Sinks returns a topic.Topics that writes to the bus and remembers the idempotency keys that it
+// Sinks returns a topic.Producer that writes to the bus and remembers the idempotency keys that it
 // has seen.
 func (b *Bus) Sinks() *Sinks { return &Sinks{bus: b, seen: map[keyedAppend]seenAppend{}} }
 
@@ -51,7 +51,7 @@ func (s *Sinks) Interfere(judge func(call int) Outcome) {
 	s.judge, s.calls = judge, 0
 }
 
-// CreateTopic implements topic.Topics.
+// CreateTopic implements topic.Producer.
 func (s *Sinks) CreateTopic(_ context.Context, name string, partitions int32) (bus.Topic, error) {
 	err := s.bus.CreateTopic(name, partitions)
 	topic, _ := s.bus.Topic(name)
@@ -61,14 +61,14 @@ func (s *Sinks) CreateTopic(_ context.Context, name string, partitions int32) (b
 	return topic, nil
 }
 
-// KeyPartition implements topic.Topics.
+// KeyPartition implements topic.Producer.
 func (s *Sinks) KeyPartition(key []byte, _ bus.KeyHash, partitions int32) int32 {
 	h := fnv.New32a()
 	_, _ = h.Write(key)
 	return int32(h.Sum32() % uint32(partitions))
 }
 
-// Append implements topic.Topics.
+// Append implements topic.Producer.
 func (s *Sinks) Append(ctx context.Context, a bus.Append) (bus.Appended, error) {
 	if err := ctx.Err(); err != nil {
 		return bus.Appended{}, err

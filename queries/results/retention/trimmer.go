@@ -28,20 +28,6 @@ import (
 // trimEvery is the interval at which the retention of results is enforced.
 const trimEvery = 250 * time.Millisecond
 
-// Topics is the replicated log. Errors are faults.
-type Topics interface {
-	Partition(topic string, p int32) (bus.Partition, error)
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
-	Barrier(ctx context.Context, shard uint64, topics ...string) error
-}
-
-// Documents are the replicated documents. A missing one has version 0. Errors are faults.
-type Documents interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-}
-
 // Storage is the disk space for the logs of queries. Errors are faults.
 type Storage interface {
 	// Due returns the offset before which records may be deleted under a policy, by log time; the
@@ -58,8 +44,8 @@ type Storage interface {
 type Config struct {
 	supervisor.Node
 	Catalogue *catalogue.Catalogue
-	Topics    Topics
-	Docs      Documents
+	Topics    bus.Topics
+	Docs      bus.Documents
 	Spaces    sink.Namespaces
 	Storage   Storage
 	Views     *view.Views

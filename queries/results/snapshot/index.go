@@ -15,8 +15,8 @@ import (
 	"leat/codecs/debezium"
 	"leat/codecs/recordkey"
 	"leat/log"
+	"leat/log/bus"
 	"leat/operators"
-	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/spec/sqltable"
 )
@@ -115,7 +115,7 @@ func (s *indexes) fit(grown *index) {
 
 // lookup returns the records that some keys have at the ends of a topic. found is false if the index cannot tell.
 func (s *indexes) lookup(
-	ctx context.Context, from engine.SourceTopics, t Table, topic *frozenTopic, keys [][]byte,
+	ctx context.Context, from bus.TopicReader, t Table, topic *frozenTopic, keys [][]byte,
 ) (rows Found, found bool, err error) {
 	err = s.use(ctx, from, t, topic, func(x *index) (err error) {
 		from := topic.readThrough(from)
@@ -129,13 +129,13 @@ func (s *indexes) lookup(
 }
 
 // readThrough returns topics whose reads notice a compaction that has removed records which the snapshot needs.
-func (t *frozenTopic) readThrough(from engine.SourceTopics) engine.SourceTopics {
-	return &topics{SourceTopics: from, frozen: map[string]*frozenTopic{t.Name: t}}
+func (t *frozenTopic) readThrough(from bus.TopicReader) bus.TopicReader {
+	return &topics{TopicReader: from, frozen: map[string]*frozenTopic{t.Name: t}}
 }
 
 // use advances the index of a table to the ends of a topic, and calls do while no other statement uses it.
 func (s *indexes) use(
-	ctx context.Context, from engine.SourceTopics, t Table, topic *frozenTopic, do func(*index) error,
+	ctx context.Context, from bus.TopicReader, t Table, topic *frozenTopic, do func(*index) error,
 ) (err error) {
 	x := s.get(t, topic)
 	if err := x.lock.Acquire(ctx, 1); err != nil {
@@ -189,7 +189,7 @@ func (x *index) hashes(key []byte) (hash uint64, check uint32) {
 }
 
 // advance adds the next records of a partition that are before end.
-func (x *index) advance(from engine.SourceTopics, topic string, p int32, end log.Offset) error {
+func (x *index) advance(from bus.TopicReader, topic string, p int32, end log.Offset) error {
 	frames, err := from.Read(topic, p, x.next[p], output.ReadBytes, x.buf)
 	if err != nil {
 		return err
@@ -226,7 +226,7 @@ func (x *index) advance(from engine.SourceTopics, topic string, p int32, end log
 }
 
 // addRow adds the record of a key, if it has one. known is false if the index cannot tell.
-func (x *index) addRow(to *Found, from engine.SourceTopics, topic *frozenTopic, key []byte) (known bool, _ error) {
+func (x *index) addRow(to *Found, from bus.TopicReader, topic *frozenTopic, key []byte) (known bool, _ error) {
 	hash, check := x.hashes(key)
 	at, exists := x.placeAt(hash, topic)
 	switch partition := topic.partitions[at.partition]; {

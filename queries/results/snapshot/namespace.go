@@ -50,15 +50,15 @@ func (r *Reader) readNamespace(ctx context.Context, name string, keys [][]byte, 
 	})
 }
 
-// boundedDocuments is implemented by a Config.Docs that may have to fetch documents from another node.
-type boundedDocuments interface {
+// boundedLister is implemented by a Config.Docs that may have to fetch documents from another node.
+type boundedLister interface {
 	DocsWithin(shard uint64, prefix string, maxBytes int64) (docs []bus.Doc, fits bool, err error)
 }
 
 // docsWithin returns the documents with a prefix. If fits is false, their rows exceed maxBytes, and it returns only the
 // first ones.
 func (r *Reader) docsWithin(shard uint64, prefix string, maxBytes int64) (docs []bus.Doc, fits bool, err error) {
-	if bounded, ok := r.config.Docs.(boundedDocuments); ok {
+	if bounded, ok := r.config.Docs.(boundedLister); ok {
 		return bounded.DocsWithin(shard, prefix, maxBytes)
 	}
 	docs, err = r.config.Docs.Docs(shard, prefix)

@@ -35,15 +35,15 @@ import (
 
 // Config has the parts of a node that a Reader uses.
 type Config struct {
-	Topics    engine.Topics
-	Docs      catalogue.Documents
+	Topics    bus.Topics
+	Docs      bus.Documents
 	Spaces    sink.Namespaces // nil if there are none
 	Catalogue *catalogue.Catalogue
 	Views     *view.Views
 	Writers   *writers.Index
 	Moments   *moments.Finder
 	Jobs      Jobs
-	Clock     engine.Clock
+	Clock     bus.Clock
 	Options   engine.Options
 	Memory    *memory.Pool // for indexes and zones
 	// IndexBytes limits the memory of the indexes of tables with keys. Zones may take another quarter of that.

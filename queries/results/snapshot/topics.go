@@ -9,16 +9,15 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/results/view"
 	"leat/queries/spec/sqltable"
 )
 
-// topics implements engine.SourceTopics for one run of a plan. Topics in the log are frozen: they end at the offsets
+// topics implements bus.TopicReader for one run of a plan. Topics in the log are frozen: they end at the offsets
 // that they had when the run began.
 type topics struct {
-	engine.SourceTopics
+	bus.TopicReader
 	frozen map[string]*frozenTopic
 	served map[string]*servedTopic
 	// These two hold the frozen topics of which the run reads only some records.
@@ -73,7 +72,7 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 		return nil, err
 	}
 	t := &topics{
-		SourceTopics: all, frozen: map[string]*frozenTopic{}, served: map[string]*servedTopic{},
+		TopicReader: all, frozen: map[string]*frozenTopic{}, served: map[string]*servedTopic{},
 		skippers: map[string]*skipper{}, present: map[string][]presentPartition{},
 	}
 	for i := range run.Plan.Sources {
@@ -121,14 +120,14 @@ func (t Table) isView() bool { return t.Kind == sqltable.Query && t.IsServed() }
 // freeze records the offsets at which the topic of s ends for this run. sourceEnds has these offsets for the tables of
 // sources.
 func (t *topics) freeze(ctx context.Context, s *plan.Source, m *Moment, sourceEnds map[string]log.Offset) error {
-	topic, exists := t.SourceTopics.Topic(s.Topic)
+	topic, exists := t.TopicReader.Topic(s.Topic)
 	if !exists {
 		if s.Writer != nil { // the query has not started, and a notice already says so
 			t.served[s.Topic] = &servedTopic{}
 		}
 		return nil
 	}
-	partitions, err := partitionsOf(t.SourceTopics, topic)
+	partitions, err := partitionsOf(t.TopicReader, topic)
 	if err != nil {
 		return err
 	}
@@ -140,7 +139,7 @@ func (t *topics) freeze(ctx context.Context, s *plan.Source, m *Moment, sourceEn
 	return m.end(ctx, frozen)
 }
 
-func partitionsOf(topics engine.SourceTopics, topic bus.Topic) (list []bus.Partition, err error) {
+func partitionsOf(topics bus.TopicReader, topic bus.Topic) (list []bus.Partition, err error) {
 	list = make([]bus.Partition, topic.Partitions)
 	for p := range topic.Partitions {
 		if list[p], err = topics.Partition(topic.Name, p); err != nil {
@@ -193,19 +192,19 @@ func (r *Reader) close(t *topics) {
 	}
 }
 
-// Topic implements engine.SourceTopics.
+// Topic implements bus.TopicReader.
 func (t *topics) Topic(name string) (bus.Topic, bool) {
 	if t.served[name] != nil {
 		return bus.Topic{Name: name, Partitions: 1}, true
 	}
-	topic, exists := t.SourceTopics.Topic(name)
+	topic, exists := t.TopicReader.Topic(name)
 	if f := t.frozen[name]; f != nil && f.ID == topic.ID {
 		return f.Topic, true
 	}
 	return topic, exists
 }
 
-// Partition implements engine.SourceTopics.
+// Partition implements bus.TopicReader.
 func (t *topics) Partition(topic string, p int32) (bus.Partition, error) {
 	if s := t.served[topic]; s != nil {
 		return bus.Partition{Next: s.count}, nil
@@ -221,10 +220,10 @@ func (t *topics) stored(topic string, p int32) (bus.Partition, error) {
 	if f := t.frozen[topic]; f != nil && int(p) < len(f.partitions) {
 		return f.partitions[p], nil
 	}
-	return t.SourceTopics.Partition(topic, p)
+	return t.TopicReader.Partition(topic, p)
 }
 
-// Read implements engine.SourceTopics.
+// Read implements bus.TopicReader.
 func (t *topics) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 	if s := t.served[topic]; s != nil {
 		return s.read(from, buf)
@@ -241,12 +240,12 @@ func (t *topics) Read(topic string, p int32, from log.Offset, maxBytes int, buf 
 // reader returns the function that reads a partition of the log.
 func (t *topics) reader(topic string, p int32) readFunc {
 	return func(from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
-		frames, err := t.SourceTopics.Read(topic, p, from, maxBytes, buf)
+		frames, err := t.TopicReader.Read(topic, p, from, maxBytes, buf)
 		if began, _ := t.stored(topic, p); err == nil && began.Compacted {
 			// Compaction may have removed a record that is replaced only after the end of the snapshot, or the tombstone of a
 			// row that the run has already read.
 			var now bus.Partition
-			now, err = t.SourceTopics.Partition(topic, p)
+			now, err = t.TopicReader.Partition(topic, p)
 			if now.CompactedTo > began.Next || now.Deletions > max(began.Deletions, from) {
 				err = errCompacted(topic)
 			}

@@ -9,6 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
@@ -118,7 +119,7 @@ func allHistory(err error) (from int64, _ error) {
 }
 
 // startOf returns the offset at which a query that begins now would start to read a partition.
-func startOf(topics Topics, source *plan.Source, partition int32) (log.Offset, error) {
+func startOf(topics bus.Topics, source *plan.Source, partition int32) (log.Offset, error) {
 	p, err := topics.Partition(source.Topic, partition)
 	if err != nil {
 		return 0, fmt.Errorf("look at %s/%d: %w", source.Topic, partition, err)

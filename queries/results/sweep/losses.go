@@ -19,8 +19,8 @@ import (
 // a query has to be restarted even if its shard is down.
 type Losses struct {
 	Catalogue *catalogue.Catalogue
-	Topics    Topics
-	Docs      checkpoint.Documents
+	Topics    bus.Topics
+	Docs      bus.DocReader
 }
 
 // gaps says which records a new run cannot read. Each field is a clause for a warning, or "" if there are none.

@@ -21,20 +21,12 @@ import (
 	"leat/queries/stored/checkpoint"
 )
 
-// Topics is the replicated log. Errors are faults.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
-	Barrier(ctx context.Context, shard uint64, topics ...string) error
-}
-
 // Sweeper implements sink.Sweeper for the current version of a query. It is not safe for concurrent use.
 type Sweeper struct {
 	supervisor.Node
 	Catalogue *catalogue.Catalogue
-	Topics    Topics
-	Docs      checkpoint.Documents
+	Topics    bus.Topics
+	Docs      bus.DocReader
 	Mirrors   *mirrors.Reader  // may be nil
 	Query     *catalogue.Query // the version, as it was when its run started
 	// Settled reports whether the job has emitted all rows that follow from the records it had read by an epoch.

@@ -12,7 +12,6 @@ import (
 	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/stored/catalogue"
-	"leat/queries/stored/checkpoint"
 )
 
 // A view returns the latest row of a group even after that row has been trimmed from the result log. Before rows are
@@ -42,7 +41,7 @@ func (c Copy) Rows(id string) output.Range { return output.View.Range(id, c.From
 func CopyKey(id string) string { return "view/" + id }
 
 // ReadCopy returns the Copy of a version and the version of its document. Both are zero before the first trim.
-func ReadCopy(docs checkpoint.Documents, shard uint64, id string) (v Copy, version uint64, err error) {
+func ReadCopy(docs bus.DocReader, shard uint64, id string) (v Copy, version uint64, err error) {
 	doc, err := docs.Doc(shard, CopyKey(id))
 	if err != nil || doc.Version == 0 {
 		return v, 0, err
@@ -66,7 +65,7 @@ type TrimOptions struct {
 }
 
 // StopTrims makes all trims of the results of a version fail that have been decided before the call.
-func StopTrims(ctx context.Context, topics Topics, docs Documents, shard uint64, id string) error {
+func StopTrims(ctx context.Context, topics bus.Topics, docs bus.Documents, shard uint64, id string) error {
 	for {
 		if err := topics.Barrier(ctx, shard); err != nil {
 			return err
@@ -131,7 +130,7 @@ func count(records iter.Seq[record]) (n log.Offset) {
 
 // copyWriter writes a new copy to the view topic, after the previous one.
 type copyWriter struct {
-	docs    Documents
+	docs    bus.Documents
 	shard   uint64
 	id      string
 	saved   Copy // the document as stored
@@ -179,7 +178,7 @@ func (w *copyWriter) add(ctx context.Context, rows log.Block) error {
 }
 
 // dropAll trims the results before an offset, and removes all rows before it from the view.
-func (w *copyWriter) dropAll(ctx context.Context, topics Topics, results log.Offset) error {
+func (w *copyWriter) dropAll(ctx context.Context, topics bus.Topics, results log.Offset) error {
 	if err := output.Open(ctx, topics, output.View.Topic(w.id), w.shard); err != nil {
 		return err
 	}

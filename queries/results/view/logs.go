@@ -58,8 +58,8 @@ func decodeRecord(value []byte) record {
 // logs reads the copy of trimmed rows and the result log of a version as one sequence. The position of a result is its
 // offset. The rows of the copy have the positions just before copy.Results, which may be negative.
 type logs struct {
-	topics  Topics
-	docs    checkpoint.Documents
+	topics  bus.Topics
+	docs    bus.DocReader
 	decoded *decodedDocs
 	query   *catalogue.Query
 	topic   string // of its results

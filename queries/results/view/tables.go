@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/node/localstore"
-	"leat/queries/node/supervisor"
 )
 
 const (
@@ -30,7 +30,7 @@ var errNoRoom = errors.New("the view is too large for the memory of this node, w
 // tables are the tables of a node. It is safe for concurrent use.
 type tables struct {
 	folder localstore.Folder
-	clock  supervisor.Clock
+	clock  bus.Clock
 	memory int64 // limit of the tables in memory together, in bytes
 
 	measured atomic.Int64 // the last result of memoryBytes

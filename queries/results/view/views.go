@@ -37,28 +37,12 @@ const (
 // maxRunBytes limits Views.runBytes, because other requests for a view wait for a run.
 const maxRunBytes = 64 << 20
 
-// Topics is the replicated log. Errors are faults.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
-	CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error)
-	Barrier(ctx context.Context, shard uint64, topics ...string) error
-}
-
-// Documents are the replicated documents. A missing one has version 0. Errors are faults.
-type Documents interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-}
-
 // Config has what Views need.
 type Config struct {
 	supervisor.Node
 	Catalogue *catalogue.Catalogue
-	Topics    Topics
-	Docs      catalogue.Documents
+	Topics    bus.Topics
+	Docs      bus.Documents
 	Folder    localstore.Folder // nil if all views have to fit in memory
 	// HasReplica reports whether this node has a replica of a partition; nil if it has one of each.
 	HasReplica func(topic string, partition int32) bool

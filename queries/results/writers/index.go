@@ -27,29 +27,10 @@ const writerTimeout = 2 * time.Second
 // maxChain is the highest number of queries that a reader follows back from its topic. Queries may form a cycle.
 const maxChain = 8
 
-// Topics is the replicated log. Open passes it on to a job, so it has all methods of engine.Topics. Errors are faults.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
-	Quiet(ctx context.Context, topic string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error)
-	LogTimes(ctx context.Context, topic string, wantMs int64) ([]bus.PartitionTime, error)
-	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
-	CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error)
-	Barrier(ctx context.Context, shard uint64, topics ...string) error
-}
-
-// Documents are the replicated documents. A missing one has version 0. Errors are faults.
-type Documents interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-}
-
 // Index finds the queries whose sinks write topics. It is safe for concurrent use.
 type Index struct {
-	topics    Topics
-	docs      Documents
+	topics    bus.Topics
+	docs      bus.Documents
 	spaces    sink.Namespaces
 	catalogue *catalogue.Catalogue
 	mirrors   *mirrors.Reader
@@ -61,7 +42,7 @@ type Index struct {
 
 // New returns an index of the queries in a catalogue. mirrored may be nil.
 func New(
-	topics Topics, docs Documents, spaces sink.Namespaces, queries *catalogue.Catalogue, mirrored *mirrors.Reader,
+	topics bus.Topics, docs bus.Documents, spaces sink.Namespaces, queries *catalogue.Catalogue, mirrored *mirrors.Reader,
 ) *Index {
 	return &Index{topics: topics, docs: docs, spaces: spaces, catalogue: queries, mirrors: mirrored}
 }

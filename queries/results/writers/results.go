@@ -134,7 +134,7 @@ func (j *OfJob) Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, c
 
 // resultTopics are the topics of a job that reads other queries.
 type resultTopics struct {
-	Topics
+	bus.Topics
 	logs []*resultLog
 }
 
@@ -145,7 +145,7 @@ func (t *resultTopics) find(topic string) *resultLog {
 	return nil
 }
 
-// Partition implements Topics.
+// Partition implements bus.Topics.
 func (t *resultTopics) Partition(topic string, p int32) (bus.Partition, error) {
 	l := t.find(topic)
 	if l == nil {
@@ -160,7 +160,7 @@ func (t *resultTopics) Partition(topic string, p int32) (bus.Partition, error) {
 	return at, err
 }
 
-// Read implements Topics.
+// Read implements bus.Topics.
 func (t *resultTopics) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 	if l := t.find(topic); l != nil && from < l.copy.Results {
 		return l.readCopy(from, maxBytes, buf)
@@ -170,7 +170,7 @@ func (t *resultTopics) Read(topic string, p int32, from log.Offset, maxBytes int
 
 // Open returns the topics and the writers for one job of a plan. The queries that it reads must have started. starts
 // says that the job will make the first checkpoint of a stored query.
-func (x *Index) Open(ctx context.Context, reader *plan.Plan, starts bool) (Topics, *OfJob, error) {
+func (x *Index) Open(ctx context.Context, reader *plan.Plan, starts bool) (bus.Topics, *OfJob, error) {
 	writers := &OfJob{index: x, reader: reader, known: map[int]*writer{}, results: resultTopics{Topics: x.topics}}
 	for i := range reader.Sources {
 		if w := reader.Sources[i].Writer; w != nil {

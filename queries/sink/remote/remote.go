@@ -49,7 +49,7 @@ type Progress struct {
 
 // Retire ends the dead letters that a target adds to the log of a query: pumps with these DeadLetters, or earlier ones,
 // write nothing more. id is the ID of the query whose results are sent.
-func Retire(ctx context.Context, docs sink.Documents, shard uint64, id, deadLetters string) (err error) {
+func Retire(ctx context.Context, docs bus.Documents, shard uint64, id, deadLetters string) (err error) {
 	var saved Progress
 	name := sink.ProgressKey(id, output.Results)
 	doc, err := docs.Doc(shard, name)

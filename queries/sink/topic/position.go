@@ -192,17 +192,9 @@ func (t *writer) explainMissing(ctx context.Context, err error) error {
 	return fault.New(fault.Unavailable, "not_ready", "the partitions of topic %q were not open yet: %v", topic.Name, err)
 }
 
-// Positions are the documents among which the positions of sinks are. Errors are faults.
-type Positions interface {
-	sink.Documents
-	Docs(shard uint64, prefix string) ([]bus.Doc, error)
-	// AddedShards returns the shards to which partitions may have moved.
-	AddedShards() []uint64
-}
-
 // DeletePositions deletes the positions of all sinks of a query, which are in the shards of their topics. It must be
 // called before the documents in Keys are deleted.
-func DeletePositions(ctx context.Context, docs Positions, shard uint64, id string) error {
+func DeletePositions(ctx context.Context, docs bus.ShardedDocs, shard uint64, id string) error {
 	keys := make(map[uint64][]string) // by shard
 	for _, of := range []output.Log{output.Results, output.Late, output.Dead} {
 		doc, err := docs.Doc(shard, sink.ProgressKey(id, of))

@@ -56,7 +56,7 @@ func Target(name string) sink.Target {
 
 // Driver writes to the topics of the cluster.
 type Driver struct {
-	Topics  Topics
+	Topics  Producer
 	Formats sink.Formats // nil: records are JSON
 }
 
@@ -66,8 +66,8 @@ func (Driver) Check(*sink.Target, []sink.Target) error { return nil }
 // Writer implements sink.Driver.
 func (d Driver) Writer(c sink.Config) sink.Writer { return &writer{Config: c, Driver: d} }
 
-// Topics are the topics to write to. Errors are faults.
-type Topics interface {
+// Producer creates the topics of sinks and appends to them. Errors are faults.
+type Producer interface {
 	// CreateTopic is idempotent. If the topic exists with another number of partitions, it fails
 	// with Conflict "topic_exists".
 	CreateTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error)
@@ -207,7 +207,7 @@ func (t *writer) begin(ctx context.Context) error {
 // Open finds or creates the topic of a sink, with as many partitions as the largest topic that the query reads.
 func Open(ctx context.Context, known interface {
 	Topic(name string) (bus.Topic, bool)
-}, topics Topics, name string, sources []string) (bus.Topic, error) {
+}, topics Producer, name string, sources []string) (bus.Topic, error) {
 	partitions := int32(1) // a query of constants has no source
 	for _, name := range sources {
 		source, ok := known.Topic(name)

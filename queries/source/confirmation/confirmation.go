@@ -84,13 +84,8 @@ func topicKey(source string, topic uint64) string {
 	return bus.SourcePrefix(source) + "confirmed/" + strconv.FormatUint(topic, 10)
 }
 
-// DocReader reads replicated documents. A missing one has version 0. Errors are faults.
-type DocReader interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-}
-
 // Load returns the confirmations of the partitions that a topic has in a shard. It works on any node.
-func Load(docs DocReader, shard uint64, source string, topic uint64) (Topic, error) {
+func Load(docs bus.DocReader, shard uint64, source string, topic uint64) (Topic, error) {
 	// Read the heartbeat first. If it were read after the topic, it could wrongly extend the silence of a partition that
 	// has received records between the two reads.
 	beat, _, err := load[heartbeat](docs, shard, heartbeatKey(source))
@@ -100,7 +95,7 @@ func Load(docs DocReader, shard uint64, source string, topic uint64) (Topic, err
 	return loadTopic(docs, shard, topicKey(source, topic), beat[topic])
 }
 
-func loadTopic(docs DocReader, shard uint64, key string, heartbeatMs int64) (Topic, error) {
+func loadTopic(docs bus.DocReader, shard uint64, key string, heartbeatMs int64) (Topic, error) {
 	t, _, err := load[Topic](docs, shard, key)
 	for i := range t {
 		if t[i].SinceMs != 0 {
@@ -110,7 +105,7 @@ func loadTopic(docs DocReader, shard uint64, key string, heartbeatMs int64) (Top
 	return t, err
 }
 
-func load[T any](docs DocReader, shard uint64, key string) (value T, version uint64, _ error) {
+func load[T any](docs bus.DocReader, shard uint64, key string) (value T, version uint64, _ error) {
 	doc, err := docs.Doc(shard, key)
 	if err != nil || doc.Version == 0 {
 		return value, 0, err

@@ -25,12 +25,6 @@ const (
 	writeTimeout = 5 * time.Second
 )
 
-// Documents are the replicated documents. Errors are faults.
-type Documents interface {
-	DocReader
-	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-}
-
 // Fetch describes a fetch that has reached the last stable offset of a partition, and whose records are stored.
 type Fetch struct {
 	Sent time.Time  // a time just before the request was sent
@@ -41,7 +35,7 @@ type Fetch struct {
 // Publisher stores the confirmations of one run of a source. Confirm, Interrupt and Keep are safe for concurrent use,
 // and do not block.
 type Publisher struct {
-	docs   Documents
+	docs   bus.Documents
 	node   supervisor.Node
 	shard  uint64
 	source string
@@ -59,7 +53,7 @@ type Publisher struct {
 }
 
 // NewPublisher returns the publisher for the partitions that a source has in a shard.
-func NewPublisher(docs Documents, node supervisor.Node, shard uint64, source string) *Publisher {
+func NewPublisher(docs bus.Documents, node supervisor.Node, shard uint64, source string) *Publisher {
 	return &Publisher{docs: docs, node: node, shard: shard, source: source, topics: map[uint64]Topic{}}
 }
 

@@ -22,16 +22,10 @@ const (
 	minQuietMs = 200
 )
 
-// Topics is the replicated log, see engine.Topics.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Quiet(ctx context.Context, topic string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error)
-}
-
 // Config has what a Reader needs. Errors are faults.
 type Config struct {
-	Topics Topics
-	Docs   confirmation.DocReader
+	Topics bus.Topics
+	Docs   bus.DocReader
 	Now    func() time.Time
 	Locate func(topic string, p int32) (bus.Location, bool)
 	// Origins returns the mirrors from which queries fill topic, directly or indirectly.
@@ -142,7 +136,7 @@ func (r *Reader) Confirmed(name string, p int32) (c confirmation.Partition, need
 	return c, true
 }
 
-// Quiet implements engine.Topics.Quiet. For mirrors and derived topics, only time that the broker has confirmed counts
+// Quiet implements bus.Topics.Quiet. For mirrors and derived topics, only time that the broker has confirmed counts
 // as quiet.
 func (r *Reader) Quiet(
 	ctx context.Context, name string, p int32, spanMs int64,

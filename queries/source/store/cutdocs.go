@@ -49,7 +49,7 @@ func (c *storedCut) takeDocs(source string, supportsBase bool) (docs []bus.Doc) 
 }
 
 // LoadCut returns the cut of a source. It is empty before the source has stored anything.
-func LoadCut(docs DocReader, shard uint64, source string) (bus.Cut, error) {
+func LoadCut(docs bus.DocReader, shard uint64, source string) (bus.Cut, error) {
 	doc, err := docs.Doc(shard, bus.CutKey(source))
 	if err != nil {
 		return bus.Cut{}, err
@@ -58,6 +58,6 @@ func LoadCut(docs DocReader, shard uint64, source string) (bus.Cut, error) {
 }
 
 // DecodeCut is like LoadCut for a caller that has read the document with the cut.
-func DecodeCut(docs DocReader, shard uint64, source string, doc bus.Doc) (bus.Cut, error) {
+func DecodeCut(docs bus.DocReader, shard uint64, source string, doc bus.Doc) (bus.Cut, error) {
 	return bus.DecodeCut(doc, func() (bus.Doc, error) { return docs.Doc(shard, bus.CutBaseKey(source)) })
 }

@@ -184,11 +184,6 @@ const (
 	OpTruncate = "truncate"
 )
 
-// DocReader reads the replicated documents. A missing one has version 0. Errors are faults.
-type DocReader interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-}
-
 // TableKey returns the key of the document with the Table of a topic.
 func TableKey(source string, topic uint64) string {
 	return bus.SourcePrefix(source) + "table/" + strconv.FormatUint(topic, 10)
@@ -198,12 +193,12 @@ func TableKey(source string, topic uint64) string {
 func PositionKey(source string) string { return bus.SourcePrefix(source) + "position" }
 
 // LoadTable returns the Table of a topic that a source owns. shard is that of its partition.
-func LoadTable(docs DocReader, shard uint64, topic bus.Topic) (t Table, found bool, err error) {
+func LoadTable(docs bus.DocReader, shard uint64, topic bus.Topic) (t Table, found bool, err error) {
 	return load[Table](docs, shard, TableKey(topic.Source(), topic.ID))
 }
 
 // LoadPosition returns the JSON of the last position that a Writer has stored, or nil if there is none.
-func LoadPosition(docs DocReader, shard uint64, source string) (json.RawMessage, error) {
+func LoadPosition(docs bus.DocReader, shard uint64, source string) (json.RawMessage, error) {
 	p, _, err := load[positionDoc](docs, shard, PositionKey(source))
 	return p.Position, err
 }
@@ -213,7 +208,7 @@ type positionDoc struct {
 	Position json.RawMessage `json:"position,omitempty"`
 }
 
-func load[T any](docs DocReader, shard uint64, key string) (v T, found bool, err error) {
+func load[T any](docs bus.DocReader, shard uint64, key string) (v T, found bool, err error) {
 	doc, err := docs.Doc(shard, key)
 	if err != nil || doc.Version == 0 {
 		return v, false, err

@@ -10,34 +10,17 @@ import (
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/memory"
-	"leat/log"
 	"leat/log/bus"
 	"leat/queries/node/localstore"
 )
-
-// Topics is the replicated log. Errors are faults.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-	// Read is log.Partition.Read.
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	// Barrier returns once everything acknowledged before the call is visible to local reads.
-	Barrier(ctx context.Context, shard uint64, topics ...string) error
-}
-
-// Documents are the replicated documents. Errors are faults: Conflict "fenced" if the fence does not hold.
-type Documents interface {
-	DocReader
-	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-}
 
 // Config has what a Writer needs.
 type Config struct {
 	Source string
 	Shard  uint64
 	Tables []string // the names of the topics, which have to exist in Shard
-	Topics Topics
-	Docs   Documents
+	Topics bus.Topics
+	Docs   bus.Documents
 	// Folder gets a store whose name begins with IndexPrefix, if the Writer has to find records by their keys.
 	Folder  localstore.Folder
 	Memory  *memory.Pool // counts the buffers; may be nil

@@ -13,7 +13,6 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/memory"
-	"leat/log"
 	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/sink"
@@ -31,29 +30,11 @@ const (
 	sequenceKey   = "query-sequence"
 )
 
-// Topics is the replicated log. Errors are faults.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	Barrier(ctx context.Context, shard uint64, topics ...string) error
-}
-
-// Documents are the replicated documents. Errors are faults.
-type Documents interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-	// DocsChanged returns a channel that is closed when any document of the shard changes, or earlier.
-	DocsChanged(shard uint64) <-chan struct{}
-	// Docs returns the documents with a key prefix, sorted by key.
-	Docs(shard uint64, prefix string) ([]bus.Doc, error)
-}
-
 // Catalogue reads and changes the stored queries. It parses a spec once for each version of its document. It is safe
 // for concurrent use.
 type Catalogue struct {
-	topics  Topics
-	docs    Documents
+	topics  bus.Topics
+	docs    bus.Documents
 	spaces  sink.Namespaces
 	formats plan.Formats
 	kinds   sink.Kinds
@@ -71,7 +52,9 @@ type Catalogue struct {
 
 // New returns a catalogue. spaces may be nil if no query writes to a namespace, and formats if all records are JSON.
 // kinds are required if a query may have a sink.
-func New(topics Topics, docs Documents, spaces sink.Namespaces, formats plan.Formats, kinds sink.Kinds) *Catalogue {
+func New(
+	topics bus.Topics, docs bus.Documents, spaces sink.Namespaces, formats plan.Formats, kinds sink.Kinds,
+) *Catalogue {
 	return &Catalogue{
 		topics: topics, docs: docs, spaces: spaces, formats: formats, kinds: kinds,
 		known: map[string]*Query{}, turn: make(chan struct{}, 1),
@@ -83,7 +66,7 @@ func (c *Catalogue) CountIn(pool *memory.Pool) { c.tables.CountIn(pool) }
 
 // Over returns a catalogue of other documents, such as an overlay of its own. Equal versions of a document have to be
 // the same in both, because it takes over the specs that have been parsed.
-func (c *Catalogue) Over(docs Documents) *Catalogue {
+func (c *Catalogue) Over(docs bus.Documents) *Catalogue {
 	other := New(c.topics, docs, c.spaces, c.formats, c.kinds)
 	other.Inherit(c)
 	return other

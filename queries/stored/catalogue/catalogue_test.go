@@ -49,7 +49,7 @@ func TestStoredSpecsAreParsedOnce(t *testing.T) {
 
 // listedDocuments counts how often documents are listed.
 type listedDocuments struct {
-	Documents
+	bus.Documents
 	listings int
 }
 
@@ -85,7 +85,7 @@ func TestQueriesAreListedOnceForEachChange(t *testing.T) {
 
 // slowDocuments counts transactions. Each takes a millisecond of synctest's clock, so that all callers overlap.
 type slowDocuments struct {
-	Documents
+	bus.Documents
 	transactions atomic.Int64
 }
 

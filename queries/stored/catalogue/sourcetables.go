@@ -4,14 +4,14 @@ import (
 	"context"
 	"fmt"
 
-	"leat/queries/source/store"
+	"leat/log/bus"
 	"leat/queries/spec"
 )
 
 // SourceTables implements spec.SourceTables with what the sources say about their tables now.
 type SourceTables struct {
-	Topics Topics
-	Docs   store.DocReader
+	Topics bus.Topics
+	Docs   bus.DocReader
 	Cache  *TableCache // may be nil
 	// Fresh is the context in which a lookup waits until this node has all acknowledged changes; nil = it does not wait.
 	Fresh context.Context

@@ -24,7 +24,7 @@ func (c *TableCache) CountIn(pool *memory.Pool) { c.tables.CountIn(pool) }
 
 // Load returns the table of a topic that a source owns, or the zero value if none has been stored. shard is that of its
 // partition. A nil c keeps nothing.
-func (c *TableCache) Load(docs store.DocReader, shard uint64, topic bus.Topic) (StoredTable, error) {
+func (c *TableCache) Load(docs bus.DocReader, shard uint64, topic bus.Topic) (StoredTable, error) {
 	if c == nil {
 		c = new(TableCache)
 	}

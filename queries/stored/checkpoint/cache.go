@@ -21,7 +21,7 @@ type Stored struct {
 }
 
 // Load returns the checkpoint of a query, which must not be changed. It is nil if there is none, or after an error.
-func (s *Cache) Load(docs Documents, shard uint64, id string) (*Stored, error) {
+func (s *Cache) Load(docs bus.DocReader, shard uint64, id string) (*Stored, error) {
 	doc, err := docs.Doc(shard, Key(id))
 	if err != nil || doc.Version == 0 {
 		return nil, err

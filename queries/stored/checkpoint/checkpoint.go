@@ -94,17 +94,12 @@ func (c *Checkpoint) TrimmedSince(earlier *Checkpoint) bool {
 	return c.StateFrom != earlier.StateFrom || c.Keyed != nil && earlier.Keyed != nil && c.Keyed.From != earlier.Keyed.From
 }
 
-// Documents are the replicated documents. A missing one has version 0. Errors are faults.
-type Documents interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-}
-
 // Key returns the key of the checkpoint's document.
 func Key(id string) string { return "checkpoint/" + id }
 
 // Load reads the checkpoint of a query. version is the version of its document, 0 if
 // there is none yet.
-func Load(docs Documents, shard uint64, id string) (c Checkpoint, version uint64, err error) {
+func Load(docs bus.DocReader, shard uint64, id string) (c Checkpoint, version uint64, err error) {
 	doc, err := docs.Doc(shard, Key(id))
 	if err != nil || doc.Version == 0 {
 		return c, 0, err

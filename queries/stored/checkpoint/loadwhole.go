@@ -8,7 +8,7 @@ import (
 )
 
 // LoadWhole returns Checkpoint.Whole of a query; nil if there is no checkpoint yet.
-func LoadWhole(docs Documents, shard uint64, id string) (*log.Offset, error) {
+func LoadWhole(docs bus.DocReader, shard uint64, id string) (*log.Offset, error) {
 	doc, err := docs.Doc(shard, Key(id))
 	if err != nil {
 		return nil, err
@@ -17,7 +17,7 @@ func LoadWhole(docs Documents, shard uint64, id string) (*log.Offset, error) {
 }
 
 // LoadSourceWhole is like LoadWhole, but also returns nil unless the query FollowsSource.
-func LoadSourceWhole(docs Documents, shard uint64, id string) (*log.Offset, error) {
+func LoadSourceWhole(docs bus.DocReader, shard uint64, id string) (*log.Offset, error) {
 	doc, err := docs.Doc(shard, Key(id))
 	if err != nil {
 		return nil, err

@@ -24,14 +24,11 @@ type entry[T any] struct {
 	value T
 }
 
-// Documents has the documents of shards.
-type Documents interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-}
-
 // Load reads a document, and calls decode unless it has the same text as last time. The result must not be changed. It
 // is the zero value if there is no such document.
-func (c *Cache[T]) Load(docs Documents, shard uint64, key string, decode func(bus.Doc) (T, error)) (value T, _ error) {
+func (c *Cache[T]) Load(
+	docs bus.DocReader, shard uint64, key string, decode func(bus.Doc) (T, error),
+) (value T, _ error) {
 	doc, err := docs.Doc(shard, key)
 	if err != nil {
 		return value, err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/spec"
 	"leat/queries/stored/checkpoint"
@@ -76,7 +77,7 @@ const (
 )
 
 // NewGoal returns the goal for what the inputs of a query have now.
-func (f *Finder) NewGoal(q Query, inputs []*spec.Source, clock Clock) (Goal, error) {
+func (f *Finder) NewGoal(q Query, inputs []*spec.Source, clock bus.Clock) (Goal, error) {
 	ends, err := f.Backlog(inputs)
 	return Goal{seeker: Seeker{Finder: f, Clock: clock, Urgent: true}, query: q, ends: ends}, err
 }

@@ -17,6 +17,10 @@ import (
 
 // shard is a log with one shard. It belongs to one goroutine.
 type shard struct {
+	bus.TopicReader
+	bus.Documents
+	bus.Clock
+
 	ends map[string][]log.Offset
 	docs map[string]bus.Doc
 }

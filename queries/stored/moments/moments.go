@@ -51,24 +51,11 @@ type Log interface {
 	Pinned(id string) []int64
 }
 
-// Topics are the topics of the log. Errors are faults.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-}
-
-// Documents are the replicated documents. A missing one has version 0. Errors are faults.
-type Documents interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-	// DocsChanged returns a channel that is closed when any document of the shard changes, or earlier.
-	DocsChanged(shard uint64) <-chan struct{}
-}
-
 // Finder finds cuts. Topics and Docs are required. It is safe for concurrent use, and must not be copied.
 type Finder struct {
 	Log    Log // nil if there are no moments
-	Topics Topics
-	Docs   Documents
+	Topics bus.TopicReader
+	Docs   bus.Documents
 	// Wake makes the job of a query commit what has arrived, without waiting for its turn. It may be nil.
 	Wake func(ctx context.Context, id string, shard uint64)
 

@@ -24,14 +24,11 @@ const (
 	stalledAfter = 10 * time.Second
 )
 
-// Clock times waits.
-type Clock interface{ Now() time.Time }
-
 // Seeker waits for the next cut of some topics. It belongs to one goroutine, which has to call Done at the end.
 type Seeker struct {
 	Finder *Finder
 	Topics []string
-	Clock  Clock
+	Clock  bus.Clock
 	// Urgent means that a client waits. The queries that are behind are then woken at once, and for as long as it does.
 	Urgent bool
 

@@ -33,7 +33,7 @@ func waitForAny(ctx context.Context, changes []<-chan struct{}, most time.Durati
 // PinAll pins a moment for all queries, and returns when it has come. confirm has to wait until this node has all that
 // the shards have acknowledged. The moment has the writes from before the call, and none that begins after it.
 func (f *Finder) PinAll(
-	ctx context.Context, clock Clock, confirm func(context.Context) error,
+	ctx context.Context, clock bus.Clock, confirm func(context.Context) error,
 ) (momentMs int64, release func(), _ error) {
 	if err := confirm(ctx); err != nil {
 		return 0, nil, err
@@ -64,7 +64,7 @@ const maxTravel = 300 * time.Millisecond
 // pinEverywhere pins a moment. No job has seen a log time after reachedMs without the pin. The caller has to call
 // release even after an error.
 func (f *Finder) pinEverywhere(
-	ctx context.Context, clock Clock, ms int64, confirm func(context.Context) error,
+	ctx context.Context, clock bus.Clock, ms int64, confirm func(context.Context) error,
 ) (release func(), reachedMs int64, _ error) {
 	began := clock.Now()
 	release, reachedMs, complete := f.Log.PinEverywhere(ctx, ms)

@@ -12,16 +12,16 @@ import (
 	"leat/log/bus"
 )
 
-// StoredDocuments are the documents below an overlay. It cannot write them.
-type StoredDocuments interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
+// BaseDocs are the documents below an overlay: bus.Documents without Transact, so that the overlay cannot write them.
+type BaseDocs interface {
+	bus.DocReader
 	Docs(shard uint64, prefix string) ([]bus.Doc, error)
 	DocsChanged(shard uint64) <-chan struct{}
 }
 
 // Documents has changes of the documents of the metadata shard. It is safe for concurrent use.
 type Documents struct {
-	stored StoredDocuments
+	stored BaseDocs
 
 	mu      sync.Mutex
 	changed map[string]bus.Doc // a deleted one has no Value
@@ -31,7 +31,7 @@ type Documents struct {
 const firstVersion = 1 << 62
 
 // NewDocuments returns an overlay without changes.
-func NewDocuments(stored StoredDocuments) *Documents {
+func NewDocuments(stored BaseDocs) *Documents {
 	return &Documents{stored: stored, changed: map[string]bus.Doc{}}
 }
 

@@ -12,15 +12,12 @@ import (
 	"leat/log/bus"
 )
 
-// StoredTopics are the topics below an overlay. None of these calls changes a topic or a record.
-type StoredTopics interface {
-	Topic(name string) (bus.Topic, bool)
+// Base is the log below an overlay. None of these calls changes a topic or a record.
+type Base interface {
+	bus.TopicReader
 	ListTopics() []bus.Topic
 	InternalTopics() map[string]uint64
 	Settings(topic string) (bus.TopicSettings, error)
-	Partition(topic string, p int32) (bus.Partition, error)
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
 	Lag(topic string, p bus.Partition, from log.Offset) (int64, error)
 	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
 	Quiet(ctx context.Context, topic string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error)
@@ -31,7 +28,7 @@ type StoredTopics interface {
 
 // Topics has further topics and partitions, which are empty, and other settings. It is safe for concurrent use.
 type Topics struct {
-	StoredTopics
+	Base
 
 	mu       sync.Mutex
 	changed  map[string]bus.Topic
@@ -39,8 +36,8 @@ type Topics struct {
 }
 
 // NewTopics returns an overlay without changes.
-func NewTopics(stored StoredTopics) *Topics {
-	return &Topics{StoredTopics: stored, changed: map[string]bus.Topic{}, settings: map[string]bus.TopicSettings{}}
+func NewTopics(stored Base) *Topics {
+	return &Topics{Base: stored, changed: map[string]bus.Topic{}, settings: map[string]bus.TopicSettings{}}
 }
 
 // Topic returns a topic by name.
@@ -50,7 +47,7 @@ func (t *Topics) Topic(name string) (bus.Topic, bool) {
 	if topic, changed := t.changed[name]; changed {
 		return topic, true
 	}
-	return t.StoredTopics.Topic(name)
+	return t.Base.Topic(name)
 }
 
 // ListTopics returns the topics, sorted by name.
@@ -58,7 +55,7 @@ func (t *Topics) ListTopics() []bus.Topic {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	list := slices.Collect(maps.Values(t.changed))
-	for _, topic := range t.StoredTopics.ListTopics() {
+	for _, topic := range t.Base.ListTopics() {
 		if _, changed := t.changed[topic.Name]; !changed {
 			list = append(list, topic)
 		}
@@ -69,7 +66,7 @@ func (t *Topics) ListTopics() []bus.Topic {
 
 // isAdded reports whether only the overlay has a partition.
 func (t *Topics) isAdded(name string, p int32) bool {
-	stored, _ := t.StoredTopics.Topic(name)
+	stored, _ := t.Base.Topic(name)
 	topic, _ := t.Topic(name)
 	return stored.Partitions <= p && p < topic.Partitions
 }
@@ -79,7 +76,7 @@ func (t *Topics) Partition(topic string, p int32) (bus.Partition, error) {
 	if t.isAdded(topic, p) {
 		return bus.Partition{Partition: p}, nil
 	}
-	return t.StoredTopics.Partition(topic, p)
+	return t.Base.Partition(topic, p)
 }
 
 // Read reads records.
@@ -87,7 +84,7 @@ func (t *Topics) Read(topic string, p int32, from log.Offset, maxBytes int, buf 
 	if t.isAdded(topic, p) {
 		return log.Frames{}, nil
 	}
-	return t.StoredTopics.Read(topic, p, from, maxBytes, buf)
+	return t.Base.Read(topic, p, from, maxBytes, buf)
 }
 
 // OffsetAtTime returns the offset of the first record from a time on.
@@ -95,13 +92,13 @@ func (t *Topics) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, erro
 	if t.isAdded(topic, p) {
 		return 0, nil
 	}
-	return t.StoredTopics.OffsetAtTime(topic, p, ms)
+	return t.Base.OffsetAtTime(topic, p, ms)
 }
 
 // Barrier waits for a shard and for those of some topics.
 func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
 	stored := slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return t.isAdded(name, 0) })
-	return t.StoredTopics.Barrier(ctx, shard, stored...)
+	return t.Base.Barrier(ctx, shard, stored...)
 }
 
 // Settings returns those that a topic has itself.
@@ -111,7 +108,7 @@ func (t *Topics) Settings(topic string) (bus.TopicSettings, error) {
 	if settings, changed := t.settings[topic]; changed {
 		return settings, nil
 	}
-	return t.StoredTopics.Settings(topic)
+	return t.Base.Settings(topic)
 }
 
 // ChangeSettings changes the settings of a whole topic.

@@ -19,9 +19,9 @@ import (
 	"leat/queries/stored/catalogue"
 )
 
-// Topics is the replicated log. Errors are faults.
-type Topics interface {
-	catalogue.Topics
+// TopicAdmin adds to bus.Topics the calls that list, create and delete the topics of tables.
+type TopicAdmin interface {
+	bus.Topics
 	ListTopics() []bus.Topic
 	// CreateTopicWith fails with Conflict if the topic exists.
 	CreateTopicWith(
@@ -32,8 +32,8 @@ type Topics interface {
 
 // Config has what a Catalog needs.
 type Config struct {
-	Topics  Topics
-	Docs    catalogue.Documents
+	Topics  TopicAdmin
+	Docs    bus.Documents
 	Queries *catalogue.Catalogue
 	Clock   interface{ Now() time.Time }
 	// Settings returns those of a topic. If it is nil, a topic counts as compacted once it has been.
@@ -65,7 +65,7 @@ func New(c Config) *Catalog {
 }
 
 // Over returns a catalog of other documents, and of the queries in those.
-func (c *Catalog) Over(docs catalogue.Documents, queries *catalogue.Catalogue) *Catalog {
+func (c *Catalog) Over(docs bus.Documents, queries *catalogue.Catalogue) *Catalog {
 	config := c.config
 	config.Docs, config.Queries = docs, queries
 	return &Catalog{config: config, words: c.words}

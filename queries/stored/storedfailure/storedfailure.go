@@ -24,7 +24,7 @@ func Key(id string) string { return "failed/" + id }
 
 // Load returns the stored failure of version q, or the zero Record if there is none. generation is the job start
 // counter in q's checkpoint; a failure from an earlier start is ignored.
-func Load(docs catalogue.Documents, q *catalogue.Query, generation uint64) (Record, error) {
+func Load(docs bus.Documents, q *catalogue.Query, generation uint64) (Record, error) {
 	doc, err := docs.Doc(q.Shard, Key(q.ID))
 	if err != nil || doc.Version == 0 {
 		return Record{}, err
@@ -37,7 +37,7 @@ func Load(docs catalogue.Documents, q *catalogue.Query, generation uint64) (Reco
 }
 
 // Reason returns the stored error of version q, or "" if it is not known to have failed. q may be nil.
-func Reason(docs catalogue.Documents, q *catalogue.Query) string {
+func Reason(docs bus.Documents, q *catalogue.Query) string {
 	if q == nil {
 		return ""
 	}
@@ -52,4 +52,4 @@ func Reason(docs catalogue.Documents, q *catalogue.Query) string {
 }
 
 // Exists reports whether version q is known to have failed. q may be nil.
-func Exists(docs catalogue.Documents, q *catalogue.Query) bool { return Reason(docs, q) != "" }
+func Exists(docs bus.Documents, q *catalogue.Query) bool { return Reason(docs, q) != "" }

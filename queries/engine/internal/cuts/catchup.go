@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine/internal/input"
 	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
@@ -37,7 +38,7 @@ import (
 // CatchUp decides when a job may emit changes: only when it has read its inputs to mutually consistent offsets. The job
 // gets there in passes, each of which reads up to end offsets that are fixed in advance.
 type CatchUp struct {
-	topics  input.Topics
+	topics  bus.Topics
 	readers []*input.Reader // one partition reader for each input partition
 	cuts    *Follower       // chooses the cuts at which the job stops reading; nil if the job does not use cuts
 
@@ -60,7 +61,7 @@ func (c *CatchUp) IsBetweenCuts() bool { return c.unaligned }
 
 // BeginCatchUp returns the CatchUp for a job that starts at the given checkpoint. A job that uses cuts has to catch up
 // even without a backlog, because a source may still be copying its input tables.
-func BeginCatchUp(p *plan.Plan, topics input.Topics, from *checkpoint.Checkpoint, scope Scope) (c CatchUp, err error) {
+func BeginCatchUp(p *plan.Plan, topics bus.Topics, from *checkpoint.Checkpoint, scope Scope) (c CatchUp, err error) {
 	c.topics = topics
 	if (!p.Tables || !p.Changes) && !scope.Some {
 		return c, nil

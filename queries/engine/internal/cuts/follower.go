@@ -8,6 +8,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/internal/input"
 	"leat/queries/plan"
@@ -44,8 +45,8 @@ const CheckInterval = time.Second
 
 // Follower stops a job's partition readers at one cut after another. A nil *Follower never stops them.
 type Follower struct {
-	topics  input.Topics
-	docs    moments.Documents
+	topics  bus.Topics
+	docs    bus.Documents
 	chooser chooser
 	stream  bool // the job's result is a stream, not a table
 	members []*cutMember
@@ -82,10 +83,10 @@ func (c *Follower) add(r *input.Reader, number int, topicID uint64) *cutMember {
 
 // FollowerConfig is what a Follower needs from its job.
 type FollowerConfig struct {
-	Topics input.Topics
-	Docs   moments.Documents
+	Topics bus.Topics
+	Docs   bus.Documents
 	Finder *moments.Finder
-	Clock  moments.Clock
+	Clock  bus.Clock
 	// Pinned returns the moments that are pinned for the job, in ascending order. It is nil if the job ignores pins.
 	Pinned func() []int64
 }

@@ -3,6 +3,7 @@ package cuts
 import (
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine/internal/input"
 	"leat/queries/plan"
 	"leat/queries/stored/moments"
@@ -11,7 +12,7 @@ import (
 // NewestEnds returns, for each topic that plan p reads from a database source, its end offset in the newest cut. It
 // does not wait. Topics whose tables are still being copied have no such offset, and are listed in incomplete.
 func NewestEnds(
-	p *plan.Plan, topics input.Topics, docs moments.Documents,
+	p *plan.Plan, topics bus.Topics, docs bus.Documents,
 ) (ends map[string]log.Offset, incomplete []string, err error) {
 	c := Follower{topics: topics, docs: docs}
 	for i := range p.Sources {

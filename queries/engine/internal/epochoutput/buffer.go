@@ -8,6 +8,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/log/bus"
 	"leat/operators"
 	"leat/queries/engine/internal/input"
 	"leat/queries/output"
@@ -82,7 +83,7 @@ type BufferConfig struct {
 	Plan      *plan.Plan
 	Origins   map[string]plan.Origin // the stage of each plan step, by step ID
 	Readers   []*input.Reader
-	Clock     Clock
+	Clock     bus.Clock
 	FullBytes int  // output size at which an epoch should be committed
 	Branches  bool // true if several stages of the plan read the same rows
 }

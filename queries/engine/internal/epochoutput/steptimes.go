@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/dataflow"
+	"leat/log/bus"
 	"leat/queries/stored/checkpoint"
 )
 
@@ -89,7 +90,7 @@ func (e *Output) RewindSteps(steps []dataflow.Step, c *checkpoint.Checkpoint) {
 
 // stepClock measures the time spent in each plan step while a graph runs.
 type stepClock struct {
-	clock Clock
+	clock bus.Clock
 	busy  []time.Duration // the time spent in each plan step
 	step  int             // the plan step being timed; 0 for none
 	since time.Time

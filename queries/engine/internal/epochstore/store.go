@@ -43,9 +43,9 @@ type Config struct {
 	Query  string // the name of the query, for messages
 	Owner  string // identifies the job; unique among all jobs ever created
 	Shard  uint64
-	Topics Topics
-	Docs   Documents
-	Clock  Clock
+	Topics bus.Topics
+	Docs   bus.Documents
+	Clock  bus.Clock
 }
 
 // New returns a Store. Call Load to read its checkpoint.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine/feeds"
 	"leat/queries/stored/checkpoint"
 )
@@ -110,7 +111,7 @@ type Sharing struct {
 
 // JoinFeeds lets the partition readers share decoded records with other queries. saved is the checkpoint from which the
 // partition readers were created.
-func (s *Sources) JoinFeeds(topics Topics, saved *checkpoint.Checkpoint, o Sharing) {
+func (s *Sources) JoinFeeds(topics bus.Topics, saved *checkpoint.Checkpoint, o Sharing) {
 	if o.Feeds == nil {
 		return
 	}

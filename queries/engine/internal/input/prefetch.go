@@ -1,6 +1,9 @@
 package input
 
-import "leat/log"
+import (
+	"leat/log"
+	"leat/log/bus"
+)
 
 // Prefetcher reads a partition ahead of a Reader. It stops at the end offset that was known when it was created. Only
 // one goroutine may use it at a time.
@@ -27,7 +30,7 @@ func (r *Reader) Resume(p *Prefetcher) { r.cursor, r.buf = p.reader.cursor, p.re
 // Read returns false if no records are left, if an error occurs, or if the partition is now read through a feed. If
 // Read returns false or panics, it consumes no records.
 func (p *Prefetcher) Read(
-	b *Batch, topics Topics, readBytes, rows, bytes int, newBuffer func() []byte,
+	b *Batch, topics bus.Topics, readBytes, rows, bytes int, newBuffer func() []byte,
 ) (ok bool) {
 	r := &p.reader
 	from := r.cursor

@@ -9,6 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine/feeds"
 	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
@@ -140,7 +141,7 @@ func (r *Reader) skipTo(next log.Offset) {
 }
 
 // Refresh fetches the current bounds of the partition, and reports whether there are records to read.
-func (r *Reader) Refresh(topics Topics) (bool, error) {
+func (r *Reader) Refresh(topics bus.Topics) (bool, error) {
 	if r.Finished() {
 		return false, nil
 	}
@@ -159,7 +160,7 @@ func (r *Reader) Refresh(topics Topics) (bool, error) {
 // Read fills b with the next records, up to the given number of rows and bytes. It reads at least one record if any is
 // available. When r's buffer is empty, Read fetches up to readBytes from the log. The caller must then pass b to
 // Advance or Unread.
-func (r *Reader) Read(b *Batch, topics Topics, readBytes, rows, bytes int) error {
+func (r *Reader) Read(b *Batch, topics bus.Topics, readBytes, rows, bytes int) error {
 	b.Reset()
 	if err := r.fill(b, rows, bytes); err != nil || len(b.Values) > 0 || r.Next >= r.Bound() {
 		return err

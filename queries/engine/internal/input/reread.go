@@ -6,6 +6,7 @@ import (
 	"leat/dataflow/keyed"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
 )
@@ -23,7 +24,9 @@ type table interface {
 // PlanRereads finds the partitions of input tables that must be reread from the start, and rewinds their offsets in c.
 // A reread is necessary if compaction may have removed unread tombstone records, or if the previous job left a reread
 // unfinished. The result holds, for each partition, the offset below which tombstone records may be missing.
-func PlanRereads(c *checkpoint.Checkpoint, queryPlan *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
+func PlanRereads(
+	c *checkpoint.Checkpoint, queryPlan *plan.Plan, topics bus.Topics,
+) (deletions []log.Offset, err error) {
 	if !slices.ContainsFunc(queryPlan.Sources, func(s plan.Source) bool { return s.Table }) {
 		return nil, nil
 	}
@@ -68,7 +71,7 @@ func (s *Sources) ResumeTables(built *plan.Pipeline, deletions []log.Offset) {
 
 // checkDeletions returns an error if compaction may have removed tombstone records that the query has not read. The
 // parameter committed is the partition's offset in the previous checkpoint.
-func (r *Reader) checkDeletions(topics Topics, committed log.Offset) error {
+func (r *Reader) checkDeletions(topics bus.Topics, committed log.Offset) error {
 	p, err := topics.Partition(r.Topic, r.Partition)
 	if err != nil {
 		return err

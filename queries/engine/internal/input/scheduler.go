@@ -3,6 +3,8 @@ package input
 import (
 	"math/rand/v2"
 	"slices"
+
+	"leat/log/bus"
 )
 
 // MaxSkipped prevents starvation. After the scheduler has skipped a ready partition this many times in a row, the
@@ -16,7 +18,7 @@ const maxRefreshed = 8
 // small, unless another partition has waited too long.
 type Scheduler struct {
 	sources                    *Sources
-	topics                     Topics
+	topics                     bus.Topics
 	random                     *rand.Rand // the generator for picking partitions at random; nil to pick by watermark
 	batchRows, minParallelRows int
 	picked                     []int
@@ -31,7 +33,7 @@ type Scheduler struct {
 // NewScheduler returns a scheduler for the partitions of the given inputs. If rng is not nil, the scheduler uses it to
 // pick partitions at random. batchRows is the number of rows in a batch. minParallelRows is the minimum backlog, in
 // rows, for picking several partitions at once.
-func NewScheduler(inputs *Sources, topics Topics, rng *rand.Rand, batchRows, minParallelRows int) Scheduler {
+func NewScheduler(inputs *Sources, topics bus.Topics, rng *rand.Rand, batchRows, minParallelRows int) Scheduler {
 	return Scheduler{sources: inputs, topics: topics, random: rng, batchRows: batchRows, minParallelRows: minParallelRows}
 }
 

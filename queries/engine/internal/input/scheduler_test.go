@@ -10,7 +10,7 @@ import (
 
 // equalPartitions is a topic whose partitions all have the same end offset. It counts the requests for their status.
 type equalPartitions struct {
-	Topics
+	bus.Topics
 	end      log.Offset
 	requests int
 }

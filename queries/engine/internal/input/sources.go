@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/dataflow"
+	"leat/log/bus"
 	"leat/operators"
 	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
@@ -118,7 +119,7 @@ func (s *Sources) MarkProcessed(source int) (moved bool) {
 
 // Record stores the read position and event times of each partition in cp, which must be a copy of the previous
 // checkpoint. hasUnemitted is true if the operators have buffered changes that they have not emitted yet.
-func (s *Sources) Record(cp *checkpoint.Checkpoint, topics Topics, hasUnemitted bool) error {
+func (s *Sources) Record(cp *checkpoint.Checkpoint, topics bus.Topics, hasUnemitted bool) error {
 	cp.Sources = slices.Clone(cp.Sources)
 	readers := s.Readers
 	for i := range cp.Sources {

@@ -14,7 +14,7 @@ import (
 //
 // If atCuts is true, inputs that are read from cut to cut (plan.Source.Cuts) get no stop offset yet. Package cuts sets
 // their stop offsets later, when the job first reaches a consistent cut.
-func FirstCheckpoint(topics Topics, p *plan.Plan, atCuts bool) (checkpoint.Checkpoint, error) {
+func FirstCheckpoint(topics bus.Topics, p *plan.Plan, atCuts bool) (checkpoint.Checkpoint, error) {
 	c := checkpoint.Checkpoint{Query: p.Name}
 	found := map[string]foundTopic{}
 	for i := range p.Sources {
@@ -46,7 +46,7 @@ type foundTopic struct {
 	partitions []bus.Partition
 }
 
-func findTopic(topics Topics, name string) (found foundTopic, err error) {
+func findTopic(topics bus.Topics, name string) (found foundTopic, err error) {
 	topic, ok := topics.Topic(name)
 	if !ok {
 		return found, errNoTopic(name)
@@ -62,7 +62,7 @@ func findTopic(topics Topics, name string) (found foundTopic, err error) {
 	return found, nil
 }
 
-func (t *foundTopic) firstProgress(topics Topics, source *plan.Source) (s checkpoint.SourceProgress, err error) {
+func (t *foundTopic) firstProgress(topics bus.Topics, source *plan.Source) (s checkpoint.SourceProgress, err error) {
 	s = checkpoint.SourceProgress{TopicID: t.id, Partitions: make([]checkpoint.PartitionProgress, len(t.partitions))}
 	for i, p := range t.partitions {
 		start, err := source.StartIn(topics, p)

@@ -8,6 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
 )
@@ -19,7 +20,7 @@ import (
 // TopicWatch notices when the source topics of a job get more partitions, or are deleted or replaced.
 type TopicWatch struct {
 	Plan   *plan.Plan
-	Topics Topics
+	Topics bus.Topics
 	Saved  *checkpoint.Checkpoint // points to the job's last durable checkpoint
 }
 

@@ -11,7 +11,6 @@ import (
 	tablestore "leat/queries/source/store"
 	"leat/queries/spec"
 	"leat/queries/stored/checkpoint"
-	"leat/queries/stored/moments"
 )
 
 // Checking schemas only at cuts would miss some schema changes. A job that reads a table as a stream does not stop at
@@ -28,8 +27,8 @@ import (
 // Watch compares a plan with the current schemas of the source tables that it reads. The zero value has no tables.
 type Watch struct {
 	plan   *plan.Plan
-	topics moments.Topics
-	docs   moments.Documents
+	topics bus.TopicReader
+	docs   bus.Documents
 	tables []watchedTable
 	// Change describes the schema mismatch that the last call of Check found. It is empty if there was none.
 	Change string
@@ -45,7 +44,7 @@ type watchedTable struct {
 	present        *spec.SourceTable // the table's current schema; nil if the table has no columns yet
 }
 
-func New(p *plan.Plan, topics moments.Topics, docs moments.Documents) Watch {
+func New(p *plan.Plan, topics bus.TopicReader, docs bus.Documents) Watch {
 	w := Watch{plan: p, topics: topics, docs: docs}
 	for _, name := range p.TopicsToWatch(true) {
 		if topic, ok := topics.Topic(name); ok && topic.Owned {

@@ -10,14 +10,7 @@ import (
 
 	"leat/dataflow/keyed"
 	"leat/log"
-	"leat/log/bus"
 )
-
-// Topics reads the logs that store a query's state. It is a subset of engine.Topics.
-type Topics interface {
-	Partition(topic string, p int32) (bus.Partition, error)
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-}
 
 // Copy is this node's on-disk store of a query's keyed state, which it builds by applying the state's changelog.
 // Evicted entries are read from it. engine.Copy documents the methods.

@@ -27,7 +27,7 @@ import (
 // restorer restores the state of new operators. It is used once.
 type restorer struct {
 	store     *epochstore.Store
-	topics    Topics
+	topics    bus.TopicReader
 	keyed     *Keyed
 	apply     func(key, value []byte) error // passes a record of the state log to its operator
 	readBytes int

@@ -18,7 +18,7 @@ import (
 // Config is what the state needs from its job.
 type Config struct {
 	Plan    *plan.Plan
-	Topics  Topics
+	Topics  bus.TopicReader
 	Logs    *epochstore.Store
 	Account *statebudget.Account
 	Version feature.Source // the cluster's feature version, which determines the kinds of state that may spill

@@ -22,29 +22,20 @@ import (
 	"leat/queries/stored/storedfailure"
 )
 
-// Topics is the replicated log. Its errors have a fault.Kind.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
+// TopicDeleter finds and deletes the logs of queries. Its errors have a fault.Kind.
+type TopicDeleter interface {
+	bus.TopicReader
 	// InternalTopics returns the shard of each internal topic, by name.
 	InternalTopics() map[string]uint64
 	DeleteTopic(ctx context.Context, name string) error
-}
-
-// Documents is the replicated store of metadata documents. Its errors have a fault.Kind.
-type Documents interface {
-	catalogue.Documents
-	// DataShards returns all data shards.
-	DataShards() []uint64
-	// AddedShards returns the data shards that were added to the running cluster.
-	AddedShards() []uint64
 }
 
 // Cleaner deletes the logs and documents of query versions that were deleted, or discarded by a restart. It works only
 // in the shards that this node leads.
 type Cleaner struct {
 	Node       supervisor.Node
-	Topics     Topics
-	Docs       Documents
+	Topics     TopicDeleter
+	Docs       bus.ShardedDocs
 	Spaces     sink.Namespaces
 	Catalogue  *catalogue.Catalogue
 	ForgetView func(ctx context.Context, id string) bool // drops the view of a query version; see view.Views.Forget

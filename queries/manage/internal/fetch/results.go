@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/memory"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/manage/internal/runner"
 	"leat/queries/manage/status"
 	"leat/queries/output"
@@ -17,16 +18,10 @@ import (
 	"leat/queries/stored/checkpoint"
 )
 
-// Topics is the replicated log. Its errors have a fault.Kind.
-type Topics interface {
-	results.Topics
-	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
-}
-
 // Config configures a Fetcher.
 type Config struct {
-	Topics    Topics
-	Docs      catalogue.Documents
+	Topics    bus.TopicReader
+	Docs      bus.Documents
 	Catalogue *catalogue.Catalogue
 	Runs      runner.Runs
 	// Status returns the status of a query version; see status.Reader.StatusOf.

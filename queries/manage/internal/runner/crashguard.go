@@ -10,7 +10,6 @@ import (
 
 	"leat/internal/howto"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/node/supervisor"
 	"leat/queries/stored/catalogue"
 )
@@ -84,7 +83,7 @@ func DescribeCrashes(q *catalogue.Query) (warning, problem string) {
 // concurrent use.
 type crashGuard struct {
 	node      supervisor.Node
-	topics    engine.Topics
+	topics    bus.Topics
 	owner     string   // identifies this process; see Config.Owner
 	crashes   CrashLog // nil if crashes are not recorded
 	catalogue *catalogue.Catalogue

@@ -8,7 +8,6 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/engine/eventtime"
 	"leat/queries/plan"
 	"leat/queries/results/writers"
@@ -123,7 +122,7 @@ func errOutdated(writer string) error {
 // In two cases openSources also waits until the upstream queries have caught up:
 //   - The query reads tables, and must not emit results for a partly loaded table.
 //   - A rebuild is starting. The new version must have all rows before it replaces the current one.
-func (u *Runner) openSources(r *Run, p *plan.Plan, firstStart bool) (engine.Topics, eventtime.Writers, error) {
+func (u *Runner) openSources(r *Run, p *plan.Plan, firstStart bool) (bus.Topics, eventtime.Writers, error) {
 	ctx := r.Context()
 	if p.Tables || firstStart && r.query.Role == catalogue.Building {
 		if err := u.awaitCaughtUp(ctx, r, r.query, map[string]bool{}); err != nil {

@@ -9,6 +9,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/node/supervisor"
 	"leat/queries/output"
 	"leat/queries/sink"
@@ -110,7 +111,7 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 // rounds implements sink.Rounds. It uses a version's checkpoint to find the result offset at which the last complete
 // round ends.
 type rounds struct {
-	docs    catalogue.Documents
+	docs    bus.Documents
 	version *catalogue.Query
 }
 

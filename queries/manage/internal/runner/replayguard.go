@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"leat/log/bus"
-	"leat/queries/engine"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
@@ -20,16 +19,16 @@ import (
 // than its checkpoint, and after a crash it replays these records to recompute the unsaved state; see deferredstate.go.
 // ReplayGuard is safe for concurrent use.
 type ReplayGuard struct {
-	clock     engine.Clock
-	topics    engine.Topics
-	docs      catalogue.Documents
+	clock     bus.Clock
+	topics    bus.Topics
+	docs      bus.Documents
 	catalogue *catalogue.Catalogue
 	startedAt time.Time // when this node started
 }
 
 // NewReplayGuard returns a node's ReplayGuard. It takes the current time as the node's start time.
 func NewReplayGuard(
-	clock engine.Clock, topics engine.Topics, docs catalogue.Documents, queries *catalogue.Catalogue,
+	clock bus.Clock, topics bus.Topics, docs bus.Documents, queries *catalogue.Catalogue,
 ) *ReplayGuard {
 	return &ReplayGuard{clock: clock, topics: topics, docs: docs, catalogue: queries, startedAt: clock.Now()}
 }
@@ -79,7 +78,7 @@ func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.Top
 // replaysOf returns the offset ranges that version v has to reread to recompute its unsaved state. If several inputs of
 // v read the same partition, the sequence yields that partition once per input.
 func replaysOf(
-	topics catalogue.Topics, v *catalogue.Query, saved *checkpoint.Checkpoint,
+	topics bus.Topics, v *catalogue.Query, saved *checkpoint.Checkpoint,
 ) iter.Seq2[bus.TopicPartition, bus.OffsetRange] {
 	return func(yield func(bus.TopicPartition, bus.OffsetRange) bool) {
 		if saved.Completed || saved.Deferred == nil {
@@ -125,7 +124,7 @@ func (g *ReplayGuard) isCommitting(v *catalogue.Query, saved *checkpoint.Checkpo
 }
 
 // ReplayWarning returns a warning if the failed or paused version v has unsaved state, and otherwise "".
-func ReplayWarning(topics catalogue.Topics, v *catalogue.Query, saved *checkpoint.Checkpoint) string {
+func ReplayWarning(topics bus.Topics, v *catalogue.Query, saved *checkpoint.Checkpoint) string {
 	var names []string
 	for at := range replaysOf(topics, v, saved) {
 		names = append(names, at.Topic)

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"leat/log"
-	"leat/queries/engine"
+	"leat/log/bus"
 	"leat/queries/engine/monitor"
 	"leat/queries/node/supervisor"
 	"leat/queries/node/turns"
@@ -46,7 +46,7 @@ type Run struct {
 	waiters map[log.Offset]chan struct{}
 }
 
-func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *Run {
+func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock bus.Clock) *Run {
 	read := make(chan struct{})
 	return &Run{
 		read: read, markRead: sync.OnceFunc(func() { close(read) }),

@@ -36,8 +36,8 @@ import (
 // Config configures a Runner. The fields of the first group are explained in manage.ManagerConfig.
 type Config struct {
 	Node       supervisor.Node
-	Topics     engine.Topics
-	Docs       catalogue.Documents
+	Topics     bus.Topics
+	Docs       bus.Documents
 	Catalogue  *catalogue.Catalogue
 	Spaces     sink.Namespaces
 	Nodes      Nodes
@@ -75,8 +75,8 @@ type Runner struct {
 	*waker
 	config    Config
 	node      supervisor.Node
-	topics    engine.Topics
-	docs      catalogue.Documents
+	topics    bus.Topics
+	docs      bus.Documents
 	catalogue *catalogue.Catalogue
 
 	buffers buffers

@@ -12,9 +12,9 @@ import (
 	"leat/codecs/formats"
 	"leat/dataflow"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/plan/internal/sourcebind"
-	"leat/queries/plan/sample"
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/advice"
@@ -32,7 +32,7 @@ type Writers interface {
 
 // Linter checks one plan against the present contents of its topics.
 type Linter struct {
-	Topics  sample.Topics
+	Topics  bus.TopicReader
 	Records output.Reader // if Records is nil, the checks that sample records are skipped
 	Writers Writers       // if Writers is nil, the linter assumes that no query writes to a topic
 	Limited bool          // the query runs once, to the end of its input, with a limit on its state

@@ -12,10 +12,10 @@ import (
 	"leat/codecs"
 	"leat/codecs/recordkey"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/expr"
 	"leat/queries/output"
 	"leat/queries/plan/internal/rowformat"
-	"leat/queries/plan/sample"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
 	"leat/queries/spec/sqltable"
@@ -30,7 +30,7 @@ type Formats interface {
 type Config struct {
 	// The environment in which topics, formats and tables are looked up. These fields are copied from plan.Names, which
 	// documents them.
-	Topics                 sample.Topics
+	Topics                 bus.TopicReader
 	Formats                Formats
 	Records                output.Reader
 	History                History

@@ -4,10 +4,3 @@
 // Each worker writes to its own Buffer, in which the output of a batch can still be undone. The job then moves the
 // buffers to the Output of the current epoch.
 package epochoutput
-
-import "time"
-
-// Clock measures the time spent in each plan step.
-type Clock interface {
-	Now() time.Time
-}
