@@ -1,5 +1,5 @@
-// Package arch holds no code. Its tests enforce the structure: who may import whom, one importer
-// for each large dependency, no clock where results must be reproducible, the size of files and
+// Package arch holds no code. Its tests enforce the structure: who may import whom, which folders
+// may use each dependency, no clock where results must be reproducible, the size of files and
 // functions, and the links of the documentation.
 package arch
 

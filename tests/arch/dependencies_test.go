@@ -64,7 +64,7 @@ const benchDoor = "tests/bench"
 // library.
 var standardOnly = []string{"client", "log", "codecs", "codecs/decimal", "codecs/jsoncodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/windows", "operators/sessions", "operators/internal/grouping", "operators/aggregates", "operators/joins", "internal/fault", "log/bus"}
 
-func TestOneDoorPerDependency(t *testing.T) {
+func TestImportersOfDependencies(t *testing.T) {
 	t.Parallel()
 	for _, s := range sources(t) {
 		for _, path := range s.imports() {
