@@ -1,9 +1,3 @@
-// Package plan compiles a query to a plan that a job can run. Names.Compile binds the sources (package sourcebind) and
-// the sinks (package sinkbind), rewrites the relational tree, and lays it out. Layout turns each node into a step, and
-// gives each used column a position. Plan.Build then creates the operators. The files step*.go have one kind of step
-// each.
-//
-// Layout and Build read nothing but the tree. The spec is used only for messages, sinks and edits.
 package plan
 
 import (

@@ -1,11 +1,16 @@
 // Package sink copies the logs of a query to other places. It has the contract that each kind of target implements, and
 // the loop that drives them.
 //
-// A kind is a package below this one, and package targets lists them. Its Kind reads the member "sink" of a query into
-// a Target, and its Driver makes a Writer for that target.
+// Each kind of sink is a package, and package connectors lists them. Its Kind reads the field "sink" of a spec into a
+// Target, and its Driver makes a Writer for that target.
 //
 // A Pump copies one log to one target, in order: each row exactly once, or at least once if the target cannot tell
 // repeated rows. The target ensures this with a document that has its progress.
+//
+// Results are JSON, which lacks parts of Avro and Protobuf values, such as microseconds. If a sink stores typed values,
+// the decoders attach those parts to the values as a codecs.Detail. Operators copy it with the value, and the last one
+// moves it to a header of the result, from which the sink gives it to its encoder. Code that builds an object or an
+// array keeps details with codecs.AppendElement.
 package sink
 
 import (

@@ -1,5 +1,3 @@
-// Package sql parses statements in the dialect of Postgres, and binds a SELECT: it resolves its names, gives its
-// expressions their types, and makes a tree of package logical. It is the only package that knows the parse tree.
 package sql
 
 import (

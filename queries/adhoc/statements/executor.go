@@ -1,5 +1,3 @@
-// Package statements executes SQL statements, independently of the protocol that delivered them. A statement returns
-// typed columns, rows, notices and a command tag, or an error with a SQLSTATE.
 package statements
 
 import (

@@ -1,6 +1,3 @@
-// Package change creates, edits, rebuilds, pauses and deletes queries, and updates the queries and views that depend on
-// them. It compiles specs and writes the catalogue. It runs no jobs: on each node, package runner starts and stops jobs
-// to match the catalogue.
 package change
 
 import (

@@ -1,5 +1,11 @@
 // Package snapshot gives a single SELECT the present rows of its tables, and runs its plan over them. It sees all
 // tables and views at one cut, see package moments.
+//
+// It first waits until views have processed earlier writes (await.go), and then chooses the cut (moment.go). A view or
+// an index that is already past the cut undoes its newer changes (indexundo.go), so that no job waits for a reader.
+//
+// Plans read only topics. So views, namespaces and the results of lookups by key are presented as virtual topics
+// (topics.go) to engine.RunScratch. A statement that only filters the result of a lookup needs no plan.
 package snapshot
 
 import (

@@ -1,5 +1,9 @@
 // Package moments answers how far the inputs of a job or a statement are: it finds offsets at which topics, the tables
-// of sources and the results of queries show the same state. Such offsets are a cut.
+// of sources and the results of queries show the same state. Such offsets are a cut. A moment is a log time, at a
+// multiple of 50 ms, for which all readers get the same cut. A round is the work of a job from one cut to the next.
+//
+// The cluster supplies the offsets of topics, see Log. This package adds the results of queries, by following their
+// checkpoints back to the topics.
 //
 // The results of a query that is in step follow from the offsets of its inputs, see checkpoint.Checkpoint.Inputs. They
 // belong to a cut if the query has read exactly that cut. While nothing is written, all queries come to rest at the
