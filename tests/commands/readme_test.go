@@ -44,6 +44,27 @@ func (w *workspace) followReadme(t *testing.T, kafkaPort string) {
 	})
 }
 
+// TestArchitectureExample checks that ARCHITECTURE.md shows the README's calls, and the plan that they lead to.
+func TestArchitectureExample(t *testing.T) {
+	t.Parallel()
+	page := readPage(t, "../ARCHITECTURE.md")
+	calls := shownCalls(blocksOf(readmeSection(t, sixCallsHeading))[0].text)
+	for _, call := range []shownCall{calls[2], calls[4]} {
+		if !strings.Contains(page, call.command) {
+			t.Errorf("the page lacks the call %s", call.command)
+		}
+	}
+	w := newWorkspace(t)
+	w.copyReadmeFiles(t)
+	for _, call := range calls {
+		w.shows(t, call.command, call.output)
+	}
+	plan := w.sh(t, "curl -sS '"+w.url+"/queries/paid/plan?format=text' | grep -v ' rows in, '")
+	if !strings.Contains(page, "```text\n"+strings.TrimSpace(plan)+"\n```") {
+		t.Errorf("the page lacks the plan\n%s", plan)
+	}
+}
+
 // TestReadmeQuickStart runs the first calls of the README on fresh nodes with default settings. In a cluster, each call goes to
 // another node than the one before, and over all subtests to every node. Curl follows no redirects.
 func TestReadmeQuickStart(t *testing.T) {
