@@ -84,7 +84,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, SinkKinds: c.outside.SinkKinds(),
 		Crashes: e.crashes, HoldCopy: e.copies.Hold, Memory: e.memory,
 		DescribeCopy: func(id string) status.CopyStatus { return status.CopyStatus(e.copies.Figures(id)) },
-		Stores:       e.stores, Version: own.Admin.Version, HasReplica: own.Topics.HasReplica,
+		Stores:       e.stores, HasReplica: own.Topics.HasReplica,
 		Moments:        e.node.Moments,
 		Settings:       own.Storage.Settings,
 		Confirm:        own.Documents.ConfirmOthers,

@@ -41,11 +41,10 @@ const (
 // SpilledValues has the values that have left the bags of a List and of its forks. Results may be computed
 // concurrently, but not during a call of a method.
 type SpilledValues struct {
-	list     *List
-	sets     *keyed.Multimap
-	mu       sync.Mutex // guards sets and rescans during results
-	rescans  bool       // see TakeRescanned
-	disabled bool
+	list    *List
+	sets    *keyed.Multimap
+	mu      sync.Mutex // guards sets and rescans during results
+	rescans bool       // see TakeRescanned
 
 	due        [][]byte    // names of the sets that may need a compaction
 	compaction *compaction // nil unless one is running
@@ -74,12 +73,6 @@ func (s *SpilledValues) Applies() bool {
 	return slices.ContainsFunc(s.list.all, func(a accumulator) bool { return a.spilled != nil })
 }
 
-// SetEnabled says whether Spill may move values, as it may at first. Release 0.6 cannot read them.
-func (s *SpilledValues) SetEnabled(enabled bool) { s.disabled = !enabled }
-
-// Enabled returns what SetEnabled has set.
-func (s *SpilledValues) Enabled() bool { return !s.disabled }
-
 // TakeRescanned reports whether a preliminary result has read whole runs since the last call.
 func (s *SpilledValues) TakeRescanned() (rescanned bool) {
 	rescanned, s.rescans = s.rescans, false
@@ -97,7 +90,7 @@ func (s *SpilledValues) BagLimit(stateBytes, partials int64) int64 {
 // scope and key name the sets that it creates. Partials may have the same ones only if they are in the same results.
 // Tidy deletes these sets at the watermark expires. With MaxTime, they stay until Discard.
 func (s *SpilledValues) Spill(p Partial, limit int64, scope, key []byte, expires dataflow.Time) {
-	if s.disabled || p.Groups.bagBytes == 0 {
+	if p.Groups.bagBytes == 0 {
 		return
 	}
 	for i := range s.list.all {
@@ -122,7 +115,7 @@ func (s *SpilledValues) Spill(p Partial, limit int64, scope, key []byte, expires
 
 // Spillable returns the memory of the bags of a partial whose values Spill can move.
 func (s *SpilledValues) Spillable(p Partial) (bytes int64) {
-	if s.disabled || p.Groups.bagBytes == 0 {
+	if p.Groups.bagBytes == 0 {
 		return 0
 	}
 	for i := range s.list.all {

@@ -115,9 +115,6 @@ func (a *Aggregate) SpilledValues() *aggregates.SpilledValues { return a.disk.va
 // Spillable implements dataflow.Spiller. The largest key that has been read back since the last spill would be read
 // back again at once, so it counts as state that has to stay in memory.
 func (a *Aggregate) Spillable() (bytes int64, ready bool) {
-	if !a.hasKeys && !a.disk.values.Enabled() { // release 0.6 has no spaces for such sessions
-		return 0, false
-	}
 	var largest int64
 	for _, o := range a.owners {
 		if o != nil {

@@ -118,9 +118,6 @@ func (a *Aggregate) SpilledValues() *aggregates.SpilledValues { return a.disk.va
 
 // Spillable implements dataflow.Spiller.
 func (a *Aggregate) Spillable() (bytes int64, ready bool) {
-	if !a.keyed && !a.disk.values.Enabled() { // release 0.6 has no spaces for such a window
-		return 0, false
-	}
 	bytes = max(0, a.StateBytes()-a.segmentBytes()-a.disk.largest)
 	return bytes, !a.closing.running && !a.round.begun && !a.isCombining()
 }

@@ -41,11 +41,11 @@ type claimEnv struct {
 	topicWatch *input.TopicWatch
 	eventTime  *eventtime.Tracker
 
-	origin    json.RawMessage                  // what the plan was compiled from, see Config.Origin
-	skips     bool                             // skip records that were deleted unread
-	once      bool                             // the topics may drop records once they are read
-	transient bool                             // no job continues from this job's checkpoints
-	cutScope  func(context.Context) cuts.Scope // returns which inputs follow cuts
+	origin    json.RawMessage   // what the plan was compiled from, see Config.Origin
+	skips     bool              // skip records that were deleted unread
+	once      bool              // the topics may drop records once they are read
+	transient bool              // no job continues from this job's checkpoints
+	cutScope  func() cuts.Scope // returns which inputs follow cuts
 }
 
 // claimer claims the query of a job, and keeps what it learned about the sources during the claim.
@@ -104,7 +104,7 @@ func (c *claimer) try(ctx context.Context) error {
 			next.Warnings = withWarning(next.Warnings, text)
 		}
 	}
-	c.scope = c.cutScope(ctx)
+	c.scope = c.cutScope()
 	if c.catchUp, err = cuts.BeginCatchUp(c.plan, c.topics, &next, c.scope); err != nil {
 		return err
 	}

@@ -5,11 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/testenv"
-	"leat/queries/node/statebudget"
-	"leat/queries/querytest"
 )
 
 const (
@@ -96,26 +92,5 @@ func TestHotKey(t *testing.T) {
 				t.Errorf("%d bytes are left on disk after the last window", left)
 			}
 		})
-	}
-}
-
-// TestNoValuesSpillBesideRelease06: while a node could not read spilled values, a large group fails at the limit. The
-// query continues from there once all nodes can.
-func TestNoValuesSpillBesideRelease06(t *testing.T) {
-	t.Parallel()
-	in, all := hotKeyInput(), hotKeyQueries()
-	for name, spills := range map[string]bool{
-		"tumbling without keys": false, "sessions without keys": false,
-		"tumbling with changes": true, "sessions with changes": true,
-	} {
-		plain := newSpillTrial(t, in, all[name], Options{})
-		s := newSpillTrial(t, in, all[name]+hotLimit, Options{BatchRows: 40, EpochRows: 40})
-		s.config.Version = querytest.AtVersion(feature.V06)
-		_, err := RunTrial(t.Context(), s.config, nil)
-		if f := fault.As(err); f == nil || f.Code != statebudget.CodeStateLimit || s.hasKeyedLog() != spills {
-			t.Fatalf("%s ends with %v; it has a keyed log: %v", name, err, s.hasKeyedLog())
-		}
-		s.config.Owner, s.config.Version = "upgraded", nil
-		s.wantRows(name, s.run(), plain.rows(plain.run()))
 	}
 }

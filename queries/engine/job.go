@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/headroom"
 	"leat/log/bus"
 	"leat/queries/engine/activity"
@@ -74,8 +73,6 @@ type Config struct {
 	ReadOnce bool
 	// HoldCopy returns the local copy of the query's keyed log. If it is nil, all state has to fit in memory.
 	HoldCopy func() Copy
-	// Version is the version of the cluster, which decides what state may spill.
-	Version feature.Source
 	// Origin is a JSON value from which the caller can compile Plan again, see Job.SaveDeferred.
 	Origin json.RawMessage
 	// Transient is true if no job will resume from this job's checkpoints. Keyed state is then not written.
@@ -229,7 +226,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 		if err := j.stopIfAsked(ctx); err != nil {
 			return err
 		}
-		if j.topicWatch.HasNewPartitions() || j.momentsBecameAvailable(ctx) {
+		if j.topicWatch.HasNewPartitions() {
 			if err := j.grow(ctx); err != nil || j.store.Saved.Completed { // Retire may have ended the query
 				return err
 			}
@@ -316,7 +313,6 @@ func (j *Job) grow(ctx context.Context) error {
 // evictIfNeeded moves state to disk if it exceeds its memory allowance. Unsaved changes are committed first.
 func (j *Job) evictIfNeeded(ctx context.Context) error {
 	k := j.keyed
-	k.FollowVersion()
 	if j.recomputation.active || !k.IsOverLimit() { // nothing can be committed during a recomputation
 		return nil
 	}
@@ -443,16 +439,11 @@ func (j *Job) awaitTables(ctx context.Context, cause error) error {
 	return cause
 }
 
-// momentsBecameAvailable reports whether all nodes now support moments, which they did not when the job began.
-func (j *Job) momentsBecameAvailable(ctx context.Context) bool {
-	return j.scope.AwaitsMoments && j.finder.HasMoments(ctx)
-}
-
 // currentScope returns which inputs would follow cuts if the job began now. A run that stores nothing follows none: it
 // reads what it is given, and waits for nothing.
-func (j *Job) currentScope(ctx context.Context) cuts.Scope {
+func (j *Job) currentScope() cuts.Scope {
 	if j.transient {
 		return cuts.Scope{}
 	}
-	return cuts.ScopeOf(ctx, j.plan, j.finder, !j.options.FixedEpochs)
+	return cuts.ScopeOf(j.plan, j.finder, !j.options.FixedEpochs)
 }

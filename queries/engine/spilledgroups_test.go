@@ -6,10 +6,8 @@ import (
 	"testing"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/testenv"
 	"leat/queries/node/statebudget"
-	"leat/queries/querytest"
 )
 
 const (
@@ -146,46 +144,5 @@ func TestOnlySpilledStateHasAKeyedLog(t *testing.T) {
 					fields, limit, len(got.Results), s.marks, s.hasKeyedLog())
 			}
 		}
-	}
-}
-
-// TestNothingSpillsBesideRelease05: while a node could not read spilled state, a query fails at its limit. It continues
-// from there once all nodes can.
-func TestNothingSpillsBesideRelease05(t *testing.T) {
-	t.Parallel()
-	in := eventsOfManyKeys()
-	plain := newSpillTrial(t, in, countsOfKeys, Options{})
-	s := newSpillTrial(t, in, countsOfKeys+`,"max_state_bytes":100000`, Options{BatchRows: 100, EpochRows: 100})
-	s.config.Version = querytest.AtVersion(feature.V05)
-	_, err := RunTrial(t.Context(), s.config, nil)
-	if f := fault.As(err); f == nil || f.Code != statebudget.CodeStateLimit || !strings.Contains(err.Error(), "100000 it may hold") {
-		t.Errorf("the query ends with %v", err)
-	}
-	if s.marks > 0 || s.hasKeyedLog() {
-		t.Fatal("the query has spilled")
-	}
-	s.config.Owner, s.config.Version = "upgraded", nil
-	s.wantRows("after the upgrade", s.run(), plain.rows(plain.run()))
-	if s.marks == 0 {
-		t.Error("the query has not spilled after the upgrade")
-	}
-}
-
-// TestSpillingBeginsAfterAnUpgrade: a job that has been told not to spill asks again later, without a restart.
-func TestSpillingBeginsAfterAnUpgrade(t *testing.T) {
-	t.Parallel()
-	const refusals = 30
-	in, asked := eventsOfManyKeys(), 0
-	plain := newSpillTrial(t, in, countsOfKeys, Options{})
-	s := newSpillTrial(t, in, countsOfKeys, Options{BatchRows: 50, KeyedMemory: 20_000})
-	s.config.Version = querytest.UpgradeFrom(feature.V05, func() bool {
-		if asked++; asked <= refusals+1 && s.hasKeyedLog() {
-			t.Errorf("the query has spilled before answer %d", asked)
-		}
-		return asked > refusals
-	})
-	s.wantRows("results", s.run(), plain.rows(plain.run()))
-	if s.marks == 0 {
-		t.Errorf("the query has not spilled after %d answers", asked)
 	}
 }

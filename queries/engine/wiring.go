@@ -52,7 +52,7 @@ func NewJob(c Config) *Job {
 func (j *Job) makeState(c *Config) {
 	hold := c.HoldCopy
 	j.state = state.New(state.Config{
-		Plan: c.Plan, Topics: c.Topics, Logs: j.store, Account: j.account, Version: c.Version, Transient: c.Transient,
+		Plan: c.Plan, Topics: c.Topics, Logs: j.store, Account: j.account, Transient: c.Transient,
 		IsBehind: func() bool { return j.drainer.active || j.flow.sources.HasUnread() },
 		HoldCopy: func() state.Copy {
 			if hold == nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/expr-lang/expr/ast"
 
 	"leat/codecs"
-	"leat/internal/feature"
 	"leat/internal/suggest"
 	"leat/queries/expr/functions"
 )
@@ -81,7 +80,7 @@ func (w *walker) call(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 	if w.failure != nil {
 		return e
 	}
-	if len(args) == 1 && f.Arg(0).IsBinary && (!feature.V06.Has(f.Needs) || !w.scope.As06()) {
+	if len(args) == 1 && f.Arg(0).IsBinary && (f.AlwaysBytes || !w.scope.As06()) {
 		e.args[0] = e.args[0].restoreBytes()
 	}
 	if prepare, ok := f.Eval.(functions.Prepare); ok {

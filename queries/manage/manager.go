@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/engine"
@@ -51,7 +50,8 @@ type ManagerConfig struct {
 	SinkKinds sink.Kinds
 	// Formats are the available record formats; nil if there is only JSON.
 	Formats plan.Formats
-	// Moments finds consistent offsets across topics. If it is nil, views and statements do not align their inputs.
+	// Moments finds consistent offsets across topics. If it is nil, views and statements do not align their inputs,
+	// and no statement may have a snapshot.Kept.
 	Moments moments.Log
 	// Leaders decides which queries run on this node. If it is nil, all queries run here.
 	Leaders supervisor.Leaders
@@ -84,9 +84,6 @@ type ManagerConfig struct {
 	DescribeCopy func(id string) status.CopyStatus
 	// Stores holds large views on the local disk. If it is nil, all views have to fit in memory.
 	Stores localstore.Folder
-	// Version reports the cluster's version, which determines the features that may be used. It must be up to date once
-	// Topics.Barrier has returned.
-	Version feature.Source
 	// Confirm waits until this node has applied all acknowledged writes of one shard. It is a narrower form of
 	// Topics.Barrier, and may be nil.
 	Confirm func(ctx context.Context, shard uint64) error

@@ -40,7 +40,7 @@ func (m *Manager) wireRunning() {
 	}
 	m.runner = runner.New(runner.Config{
 		Node: c.node(), Topics: c.Topics, Docs: c.Docs, Catalogue: m.catalogue, Spaces: c.Spaces, Nodes: c.Nodes,
-		Version: c.Version, Owner: c.Owner, Results: c.Results, Options: c.Options, Crashes: c.Crashes, Memory: c.Memory,
+		Owner: c.Owner, Results: c.Results, Options: c.Options, Crashes: c.Crashes, Memory: c.Memory,
 		StateBytes: c.StateBytes, CommitRate: c.CommitRate, HoldCopy: c.HoldCopy, Budget: m.budget, Writers: m.writers,
 		Moments: m.moments, Mirrors: m.mirrors, Values: c.values, Driver: c.driver,
 		AwaitSource: func(ctx context.Context, name string, topics []bus.Topic) error {
@@ -80,7 +80,7 @@ func (m *Manager) wireCalls() {
 		Topics: c.Topics, Docs: c.Docs, Catalogue: m.catalogue, Runs: m.runner, Status: m.StatusOf, Watch: m.runner.Watch,
 	})
 	m.Service = change.New(change.Config{
-		Topics: c.Topics, Docs: c.Docs, Sinks: c.Sinks, SinkKinds: c.SinkKinds, Formats: c.Formats, Version: c.Version,
+		Topics: c.Topics, Docs: c.Docs, Sinks: c.Sinks, SinkKinds: c.SinkKinds, Formats: c.Formats,
 		StateBytes: c.StateBytes, SourceOrigin: c.SourceOrigin, Node: c.node(), Catalogue: m.catalogue, Tables: m.tables,
 		Dependencies: m.Graph, Writers: m.writers, Statuses: m.Reader, Runs: m.runner,
 		TablesChanged: m.runner.TablesChanged(), Driver: c.driver, NodeOf: c.nodeOf, UsualNodeOf: c.usualNodeOf,

@@ -53,7 +53,6 @@ type Plan struct {
 	follows []string                   // the database sources whose cuts it follows, also indirectly
 	figures map[string]explain.Figures // by node ID; nil unless the plan is from Live
 
-	keepsSums     bool                                           // see KeepsIntegerSums
 	labelsSeen    LabelsSeen                                     // see ConsiderLabels
 	upstreamPaths func(topic string, streams bool) []codecs.Path // see ConsiderLabels; may be nil
 
@@ -79,9 +78,6 @@ func (p *Plan) Zones() codecs.ZoneRules { return p.zones }
 
 // Columns returns the column names of the rows that the last stage stores, or nil if it stores none.
 func (p *Plan) Columns() []string { return p.last().storedColumns() }
-
-// DropsLatest reports whether results that retention trims are also removed from the view.
-func (p *Plan) DropsLatest() bool { return p.query.DropLatest != nil }
 
 // Order returns Columns if Names.Columns has changed their default order, and otherwise nil.
 func (p *Plan) Order() []string {

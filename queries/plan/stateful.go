@@ -155,14 +155,10 @@ func (p *Plan) keepIntegerSums() {
 		at := slices.IndexFunc(p.stored, accepts)
 		i := slices.Index(n.Columns, column)
 		if at >= 0 && i >= 0 && strings.Contains(column, a.Fn) && !strings.Contains(p.stored[at].Columns[i], a.Fn) {
-			a.Fn, p.keepsSums = "sum", true
+			a.Fn = "sum"
 		}
 	})
 }
-
-// KeepsIntegerSums reports whether a sum over bigint still uses the state of a sum over integer. Release 0.5 cannot run
-// such a plan.
-func (p *Plan) KeepsIntegerSums() bool { return p.keepsSums }
 
 // eachAggregate calls visit for the aggregates of all groups and window functions, with the names of their columns.
 func (p *Plan) eachAggregate(visit func(s *stage, of step, column string, a *expr.Aggregate)) {

@@ -1,8 +1,6 @@
 package spec
 
 import (
-	"slices"
-
 	"leat/codecs"
 	"leat/queries/expr"
 )
@@ -27,17 +25,4 @@ func (q *Query) Strings() (list []string) {
 	}
 	visit(q.At, false)
 	return list
-}
-
-// Calls reports whether an expression of a query, or of a table that it reads, calls a function. It looks at the text,
-// so it also finds calls with a constant result. It ignores "sql".
-func (q *Query) Calls(function string) bool {
-	var calls func(n *Node) bool
-	calls = func(n *Node) bool {
-		if n == nil || n == q.SQL {
-			return false
-		}
-		return n.Kind == codecs.String && expr.Calls(n.Value.Str, function) || slices.ContainsFunc(n.Children, calls)
-	}
-	return calls(q.At) || slices.ContainsFunc(q.Topics(), func(s *Source) bool { return calls(s.At) })
 }

@@ -2,13 +2,11 @@ package queries
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
 	"leat/codecs"
 	"leat/codecs/avrocodec"
-	"leat/internal/feature"
 	"leat/queries/spec/sqltable"
 )
 
@@ -81,8 +79,8 @@ func TestKeepTypesThroughSteps(t *testing.T) {
 			t.Errorf("%s:\n got %s\nwant {%s}", query, got, want)
 		}
 		plan, warnings, _ := names.Compile(t.Context(), []byte(spec))
-		if strings.Contains(fmt.Sprint(warnings), "schema") || !slices.Contains(plan.Features(), feature.KeepTypes) {
-			t.Errorf("%s, with the registered schema: %q, and it needs %q", query, warnings, plan.Features())
+		if plan == nil || strings.Contains(fmt.Sprint(warnings), "schema") {
+			t.Errorf("%s, with the registered schema: %q", query, warnings)
 		}
 	}
 }

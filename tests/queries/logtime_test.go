@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/manage"
@@ -343,12 +342,10 @@ func TestTopicOfWriterWithMaxDelay(t *testing.T) {
 
 func TestMaxDelayIsRefused(t *testing.T) {
 	t.Parallel()
-	beside06 := func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) }
 	withQuietTopics(t, func(s quietTopics) {
 		for members, want := range map[string]string{
 			``:                                       `needs "event_time"`,
 			`,"event_time":"t","table":{"key":"id"}`: `for a table`,
-			`,"event_time":"t"`:                      `release 0.6 has no "max_delay"`,
 			`,"event_time":"t","max_out_of_orderness":"1s"`: `remove "max_out_of_orderness"`,
 			`,"event_time":"t","idle_timeout":"1s"`:         `remove "idle_timeout"`,
 			`,"event_time":"t","idle_advance":false`:        `remove "idle_advance"`,
@@ -359,5 +356,5 @@ func TestMaxDelayIsRefused(t *testing.T) {
 				s.t.Errorf("%s: got %v, want %s", members, err, want)
 			}
 		}
-	}, beside06)
+	})
 }

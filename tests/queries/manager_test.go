@@ -19,6 +19,7 @@ import (
 	"leat/queries/manage/status"
 	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/querytest/entrytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/querytest/fetchtest"
 	"leat/queries/results"
@@ -100,6 +101,16 @@ func (m *managed) create(spec string) {
 	if _, _, _, err := m.Create(context.Background(), []byte(spec)); err != nil {
 		m.t.Fatal(err)
 	}
+	synctest.Wait()
+}
+
+// createAs06 stores a query as release 0.6 did.
+func (m *managed) createAs06(spec string) { m.createWithPlanner(spec, 0) }
+
+// createWithPlanner is like createAs06, with an earlier version of the SQL planner.
+func (m *managed) createWithPlanner(spec string, planner int) {
+	m.t.Helper()
+	entrytest.Store(m.t, m.Manager, m.config, spec, planner)
 	synctest.Wait()
 }
 

@@ -4,20 +4,15 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/internal/feature"
-	"leat/queries/manage"
 	"leat/queries/manage/change"
-	"leat/queries/querytest"
 	"leat/queries/source/store"
 	"leat/queries/spec/sqltable"
-	"leat/queries/sql"
 )
 
 func TestViewWithoutBindingsIsNotRedirected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSourceScene(t, idKey, idColumn)
-		s.restartManager(func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
 		declare := func(d sqltable.Definition) error {
 			d.Kind = sqltable.View
 			_, err := s.Redefine(t.Context(), change.Redefinition{
@@ -26,16 +21,11 @@ func TestViewWithoutBindingsIsNotRedirected(t *testing.T) {
 			return err
 		}
 		s.declareView("w", "SELECT 1 AS a")
-		s.check(declare(sqltable.Definition{
-			Name: "v", Select: "TABLE w", Columns: []sqltable.Column{{Name: "x"}}, Bindings: []sql.Binding{{}},
-		}))
-		if d, err := s.Declaration(t.Context(), "v"); err != nil || d.Bindings != nil {
-			t.Errorf("beside release 0.6, the view is stored as %+v, %v", d, err)
-		}
+		s.check(declare(sqltable.Definition{Name: "v", Select: "TABLE w", Columns: []sqltable.Column{{Name: "x"}}}))
 		s.check(declare(sqltable.Definition{Name: "w", Select: "SELECT 1 AS a, 2 AS b"}))
-		s.wantError(declare(sqltable.Definition{Name: "w", Select: "SELECT 2 AS b, 1 AS a"}), "other columns")
-
-		s.restartManager(func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V07) })
+		if d, err := s.Declaration(t.Context(), "v"); err != nil || d.Bindings != nil {
+			t.Errorf("the view is stored as %+v, %v, want no bindings, as in release 0.6", d, err)
+		}
 		s.create(sqlSpec("before", "SELECT sum(x) AS x FROM v"))
 		s.check(declare(sqltable.Definition{Name: "w", Select: "SELECT 2 AS b, 7 AS a"}))
 		s.create(sqlSpec("after", "SELECT sum(x) AS x FROM v"))

@@ -2,14 +2,11 @@ package queries
 
 import (
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/queries/manage"
 	"leat/queries/manage/change"
 	"leat/queries/plan"
@@ -63,34 +60,20 @@ func TestInferredMessageIsKept(t *testing.T) {
 	}
 }
 
-func TestMessagesBeside06(t *testing.T) {
+func TestMessagesOf06(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		registry := formatstest.New()
 		registry.Put("in-value", "PROTOBUF", `syntax = "proto2"; message A { optional int32 id = 1; extensions 2; }
 			extend A { optional int32 more = 2; }`)
 		b := querytest.Bus(t, []string{"\x08\x01\x10\x02"})
-		var upgraded atomic.Bool
 		config := func(c *manage.ManagerConfig) {
 			c.Formats = formats.New(registry)
-			c.Version = querytest.UpgradeFrom(feature.V06, upgraded.Load)
 		}
 		m := startManager(t, b, "one", config)
-		for _, body := range []string{
-			`"source":{"topic":"in","message":"A"}`,
-			`"source":{"topic":"in"},"select":{"t":"record_type()"}`,
-			`"source":{"topic":"in"},"sink":{"topic":"out","format":"protobuf","message":"B"}`,
-			`"sql":"SELECT record_type() FROM \"in\""`,
-			`"sql":"SELECT id FROM t","tables":{"t":{"topic":"in","message":"A"}}`,
-		} {
-			if _, _, _, err := m.Create(t.Context(), []byte(`{"name":"q",`+body+`}`)); fault.CodeOf(err) != "not_ready" {
-				t.Errorf("%s: %v", body, err)
-			}
-		}
-		m.create(`{"name":"q","source":{"topic":"in"}}`)
+		m.createAs06(`{"name":"q","source":{"topic":"in"}}`)
 		m.wantResults(`{"id":1}`)
 		m.stop()
-		upgraded.Store(true)
 		m = startManager(t, b, "two", config)
 		querytest.Append(t, b, 0, "\x08\x03\x10\x02")
 		m.wantResults(`{"id":1}`, `{"id":3}`)
@@ -107,14 +90,11 @@ func TestRebuildOfMessageFrom06(t *testing.T) {
 				registry := formatstest.New()
 				registry.Put("in-value", "PROTOBUF", `syntax = "proto3"; message Order { int64 id = 1; }
 					message Beat { string host = 1; }`)
-				var upgraded atomic.Bool
 				m := startManager(t, querytest.Bus(t, []string{oldest, beat}), "one", func(c *manage.ManagerConfig) {
 					c.Formats = formats.New(registry)
-					c.Version = querytest.UpgradeFrom(feature.V06, upgraded.Load)
 				})
 				defer m.stop()
-				m.create(named("q", body))
-				upgraded.Store(true)
+				m.createAs06(named("q", body))
 				p, warnings := m.planAndRebuild([]byte(named("q", body)))
 				warns := strings.Contains(strings.Join(warnings, " "), "as Beat instead of Order")
 				if got := p.Sources[0].Protobuf().Inferred; got != want || warns != (want != "") {

@@ -8,7 +8,6 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/internal/fault"
 	"leat/queries/manage"
 	"leat/queries/querytest"
 )
@@ -110,24 +109,5 @@ func TestHashesEqualThoseOfSQL(t *testing.T) {
 			m.create(named(name, `"sql":"SELECT `+pair[1]+` AS v FROM \"in\""`))
 			m.wantRowsWithoutWarnings(`"source":{"topic":"in"},"select":{"v":"`+pair[0]+`"}`, m.rowsOf(name)...)
 		}
-	})
-}
-
-func TestNewSpecsBesideRelease06(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		m, _ := managerBeside06(t, `{"a":[]}`)
-		defer m.stop()
-		const in = `"source":{"topic":"in"},`
-		for _, members := range []string{
-			in + `"unnest":[{"path":"a","as":"x"}]`, in + `"unnest":{"path":"a","as":"x","filter":"x > 1"}`,
-			in + `"select":{"*":true}`, in + `"filter":"a == md5('constant')"`, in + `"select":{"v":"flatten(a)"}`,
-			`"join":{"left":{"topic":"in"},"right":{"topic":"in","until":"end"},"on":[["a","a"]]}`,
-		} {
-			if err := m.send(m.Create, named("q", members)); fault.KindOf(err) != fault.Unavailable {
-				t.Errorf("%s gives %v", members, err)
-			}
-		}
-		m.create(named("q", `"sql":"SELECT md5('a')"`))
 	})
 }

@@ -13,7 +13,6 @@ import (
 
 	"leat/connectors/sinks/webhook"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/manage"
@@ -219,21 +218,6 @@ func TestRefusedRowsFollowAMovedQuery(t *testing.T) {
 	})
 }
 
-func TestRebuildStaysBesideRelease05(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		one, _ := startPair(t, querytest.Bus(t, nil), func(c *manage.ManagerConfig) {
-			c.Version = querytest.AtVersion(feature.V05)
-		})
-		one.on("one", one.Create, liveSpec)
-		if _, _, _, err := one.Rebuild(change.OnNode(t.Context(), "two"), []byte(liveSpec)); !strings.Contains(fmt.Sprint(err), "finish the upgrade") {
-			t.Errorf("a rebuild on another node: %v", err)
-		}
-		one.on("one", one.Rebuild, liveSpec)
-		one.wantNode("q", "one")
-	})
-}
-
 // swappedNodes is a cluster in which each node stands in for the other one.
 type swappedNodes struct{ manage.Nodes }
 
@@ -242,18 +226,16 @@ func (n swappedNodes) UsualLeaderName(shard uint64) string {
 }
 
 // TestRebuildOnAStandIn: a rebuild on the node that runs a query as a stand-in moves the query to that node's own
-// shard. Beside release 0.5, which cannot move it, the query is rebuilt in place.
+// shard.
 func TestRebuildOnAStandIn(t *testing.T) {
 	t.Parallel()
-	for version, presentLeader := range map[feature.Version]string{feature.Latest: "two", feature.V05: "one"} {
-		synctest.Test(t, func(t *testing.T) {
-			one, _ := startPair(t, querytest.Bus(t, nil), func(c *manage.ManagerConfig) {
-				c.Version, c.Nodes = querytest.AtVersion(version), swappedNodes{c.Nodes}
-			})
-			one.on("two", one.Create, liveSpec)
-			one.wantNode("q", "one")
-			one.on("one", one.Rebuild, liveSpec)
-			one.wantNode("q", presentLeader)
+	synctest.Test(t, func(t *testing.T) {
+		one, _ := startPair(t, querytest.Bus(t, nil), func(c *manage.ManagerConfig) {
+			c.Nodes = swappedNodes{c.Nodes}
 		})
-	}
+		one.on("two", one.Create, liveSpec)
+		one.wantNode("q", "one")
+		one.on("one", one.Rebuild, liveSpec)
+		one.wantNode("q", "two")
+	})
 }

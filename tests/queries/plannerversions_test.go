@@ -7,17 +7,13 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/manage"
-	"leat/queries/querytest"
+	"leat/queries/querytest/entrytest"
 	"leat/queries/source/store"
 	"leat/queries/sql"
 	"leat/queries/stored/catalogue"
 )
-
-// planner05 is the version of the SQL planner in release 0.5.
-const planner05 = 1
 
 // changedRules has one view for each rule that a planner version has changed, except the rule for time units. before
 // has the view's rows when v is 2, 4 and 9, and after has them once a row with 1 is added.
@@ -45,9 +41,7 @@ func withViewOfPlanner(t *testing.T, version int, statement string, test func(*s
 	synctest.Test(t, func(t *testing.T) {
 		s := newSourceScene(t, idKey, idColumn, integerV)
 		s.commit(`1={"id":1,"v":2}`, `2={"id":2,"v":4}`, `3={"id":3,"v":9}`)
-		s.restartManager(func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V05) })
-		s.create(sqlSpec("q", statement))
-		s.wantPlanner("beside release 0.5", planner05)
+		s.createWithPlanner(sqlSpec("q", statement), entrytest.Planner05)
 		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = version }) // the versions before the rule agree
 		test(s)
 	})

@@ -11,7 +11,6 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/internal/feature"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/manage"
@@ -32,7 +31,6 @@ type keyScene struct {
 	*managed
 	log      *fakebus.Bus
 	registry *formatstest.Registry
-	beside06 bool // takes effect with restart
 }
 
 func withKeys(t *testing.T, name string, test func(*testing.T, *keyScene)) {
@@ -50,10 +48,8 @@ func withKeys(t *testing.T, name string, test func(*testing.T, *keyScene)) {
 }
 
 func (s *keyScene) start(t *testing.T) {
-	upgraded := !s.beside06
 	s.managed = startManager(t, s.log, "one", func(c *manage.ManagerConfig) {
 		c.Formats, c.Sinks = formats.New(s.registry), s.log.Sinks()
-		c.Version = querytest.UpgradeFrom(feature.V06, func() bool { return upgraded })
 	})
 }
 
@@ -133,15 +129,8 @@ func TestTableHasARowForEachRecordKey(t *testing.T) {
 func TestRecordKeysOfRelease06(t *testing.T) {
 	t.Parallel()
 	withKeys(t, "stored", func(t *testing.T, s *keyScene) {
-		s.beside06 = true
-		s.restart()
-		_, _, _, err := s.Create(t.Context(), []byte(named("q", `"source":{"topic":"in"},"select":{"id":"key().id"}`)))
-		if err == nil || !strings.Contains(err.Error(), "release 0.6") {
-			t.Errorf("a field of the key beside release 0.6: %v", err)
-		}
 		s.put("in", `{"at":1700000000.123456781}`, `{"n":1}`)
-		s.create(named("q", `"source":{"topic":"in","table":true}`))
-		s.beside06 = false
+		s.createAs06(named("q", `"source":{"topic":"in","table":true}`))
 		s.restart()
 		s.put("in", `{"at":1700000000.123456782}`, `{"n":2}`)
 		s.wantView(`{"n":2}`)
@@ -358,11 +347,13 @@ func TestTextOfBinaryKeys(t *testing.T) {
 					t.Errorf("stored by release 0.6 is %t, and the key is in %q", stored06, text)
 				}
 			}
-			s.managed = l.start(t, s.log, func(c *manage.ManagerConfig) {
-				c.Version = querytest.UpgradeFrom(feature.V06, func() bool { return !stored06 })
-			})
+			s.managed = l.start(t, s.log)
 			spec := toFiles(`,"table":true},"select":{"v":"v"}`, `,"every":"1s"`)
-			s.create(spec)
+			if stored06 {
+				s.createAs06(spec)
+			} else {
+				s.create(spec)
+			}
 			s.stop()
 			s.managed = l.start(t, s.log)
 			defer s.stop()

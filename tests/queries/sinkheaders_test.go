@@ -188,9 +188,5 @@ func TestSinkCannotKeep(t *testing.T) {
 		refuses(`"source":{"query":"first"},`+keepingSink, "another query")
 		refuses(`"source":{"values":[{"n":1}]},`+keepingSink, "constants")
 		refuses(`"source":{"topic":"in"},"sink":{"topic":"out","key":"key().id"}`, `give it a name in "select"`)
-		s.beside06 = true
-		s.restart()
-		refuses(`"source":{"topic":"in"},"sink":{"topic":"out","key":"key()"}`, "release 0.6")
-		refuses(`"source":{"topic":"in"},"sink":{"topic":"out","keep_headers":false}`, "release 0.6")
 	})
 }

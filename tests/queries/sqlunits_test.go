@@ -4,16 +4,13 @@ import (
 	"encoding/json"
 	"regexp"
 	"strings"
-	"sync/atomic"
 	"testing"
 
-	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/engine/monitor"
 	"leat/queries/manage"
-	"leat/queries/querytest"
+	"leat/queries/querytest/entrytest"
 	"leat/queries/spec/sqltable"
-	"leat/queries/sql"
 	"leat/queries/sql/sqltype"
 	"leat/queries/stored/catalogue"
 )
@@ -75,7 +72,7 @@ func TestViewOf05KeepsItsPlanUntilItIsRebuilt(t *testing.T) {
 		s.produce("t", `{"ts":946000930}`)
 		s.wantWarnings("w", outdatedPlan, "never close")
 		s.wantTable("w", `{"window_start":945960000,"n":3}`)
-		if now := s.stored("w"); now.ID != old.ID || now.SQL.Planner != planner05 || s.status("w").Rows.In != 3 {
+		if now := s.stored("w"); now.ID != old.ID || now.SQL.Planner != entrytest.Planner05 || s.status("w").Rows.In != 3 {
 			t.Errorf("version %s of planner %d has read %+v", now.ID, now.SQL.Planner, s.status("w").Rows)
 		}
 
@@ -83,24 +80,6 @@ func TestViewOf05KeepsItsPlanUntilItIsRebuilt(t *testing.T) {
 		s.wantWarnings("w")
 		s.wantTable("w", `{"window_start":946000860,"n":1}`) // the latest window that has closed
 	})
-}
-
-func TestNewViewsBeside05HaveItsPlanner(t *testing.T) {
-	var upgraded atomic.Bool
-	withOrders(t, func(t *testing.T, s *sourceScene) {
-		s.declareSeconds()
-		const statement = "SELECT count(*) FROM tumble(t, ts, '1 minute') GROUP BY window_start"
-		_, warnings, _, err := s.Create(t.Context(), []byte(sqlSpec("during", statement)))
-		s.check(err)
-		if planner := s.stored("during").SQL.Planner; planner != 1 || !strings.Contains(strings.Join(warnings, ""), outdatedPlan) {
-			t.Errorf("planner %d, with the warnings %q", planner, warnings)
-		}
-		upgraded.Store(true)
-		s.create(sqlSpec("after", statement))
-		if planner := s.stored("after").SQL.Planner; planner != sql.PlannerVersion {
-			t.Errorf("planner %d", planner)
-		}
-	}, func(c *manage.ManagerConfig) { c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load) })
 }
 
 // forgetUnits removes the time units from a query's descriptions of its writers, because release 0.5 did not store
@@ -117,24 +96,22 @@ func (s *sourceScene) forgetUnits(name string) {
 // TestReadersOf05KnowTheUnitsOfTheirWriters: the unit is found through any number of views of release 0.5, both for the
 // warning and for the plan of a rebuild.
 func TestReadersOf05KnowTheUnitsOfTheirWriters(t *testing.T) {
-	var upgraded atomic.Bool
 	withOrders(t, func(t *testing.T, s *sourceScene) {
 		s.declareSeconds()
 		windows := func(from string) string {
 			return sqlSpec("over_"+from, "SELECT window_start, count(*) AS n FROM tumble("+from+", ts, '1 minute') GROUP BY 1")
 		}
-		s.create(sqlSpec("a", "SELECT ts FROM t"))
-		s.create(sqlSpec("b", "SELECT ts FROM a"))
-		s.create(named("c", `"source":{"query":"b"}`))
+		s.createWithPlanner(sqlSpec("a", "SELECT ts FROM t"), entrytest.Planner05)
+		s.createWithPlanner(sqlSpec("b", "SELECT ts FROM a"), entrytest.Planner05)
+		s.createWithPlanner(named("c", `"source":{"query":"b"}`), entrytest.Planner05)
 		writers := []string{"a", "b", "c"}
 		for _, from := range writers {
-			s.create(windows(from))
+			s.createWithPlanner(windows(from), entrytest.Planner05)
 		}
 		for _, from := range writers {
 			s.forgetUnits(from)
 			s.forgetUnits("over_" + from)
 		}
-		upgraded.Store(true)
 		for _, from := range writers {
 			name := "over_" + from
 			s.wantWarnings(from)
@@ -146,5 +123,5 @@ func TestReadersOf05KnowTheUnitsOfTheirWriters(t *testing.T) {
 			s.wantWarnings(name)
 			s.wantTable(name, `{"window_start":946000800,"n":1}`)
 		}
-	}, func(c *manage.ManagerConfig) { c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load) })
+	})
 }

@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/queries/manage"
 	"leat/queries/querytest"
 )
@@ -96,11 +94,13 @@ func TestEditOfPairs(t *testing.T) {
 		{from: emitChanges, to: emitChanges + `,"filter":"left.k != 7"`, keeps: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			m, upgraded := managerBeside06(t, pairAt(1))
+			m := startManager(t, querytest.Bus(t, []string{pairAt(1)}), "one")
 			defer m.stop()
-			upgraded.Store(!c.of06)
-			m.create(named("q", pairedKeys+c.from))
-			upgraded.Store(true)
+			if c.of06 {
+				m.createAs06(named("q", pairedKeys+c.from))
+			} else {
+				m.create(named("q", pairedKeys+c.from))
+			}
 			if _, err := m.edit(named("q", pairedKeys+c.to)); c.keeps && err != nil ||
 				!c.keeps && fault.KindOf(err) != fault.Conflict {
 				t.Errorf("%+v: %v", c, err)
@@ -109,27 +109,15 @@ func TestEditOfPairs(t *testing.T) {
 	}
 }
 
-func managerBeside06(t *testing.T, records ...string) (m *managed, upgraded *atomic.Bool) {
-	upgraded = new(atomic.Bool)
-	return startManager(t, querytest.Bus(t, records), "one", func(c *manage.ManagerConfig) {
-		c.Version = querytest.UpgradeFrom(feature.V06, upgraded.Load)
-	}), upgraded
-}
-
-// TestPairsBesideRelease06: a query that release 0.6 accepts keeps its ordered join until it is rebuilt after the
-// upgrade.
-func TestPairsBesideRelease06(t *testing.T) {
+// TestPairsOfRelease06: a query that release 0.6 has stored keeps its ordered join until it is rebuilt.
+func TestPairsOfRelease06(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		m, upgraded := managerBeside06(t, pairAt(1), pairAt(200))
+		m := startManager(t, querytest.Bus(t, []string{pairAt(1), pairAt(200)}), "one")
 		defer m.stop()
-		if err := m.send(m.Create, named("q", pairedKeys+emitChanges)); fault.KindOf(err) != fault.Unavailable {
-			t.Errorf("pairs beside release 0.6: %v", err)
-		}
 		text := named("q", pairedCounts+emitChanges)
-		m.create(text)
+		m.createAs06(text)
 		m.wantResults(`{"n":1}`)
-		upgraded.Store(true)
 		m.must(m.Restart)
 		m.wantResults(`{"n":1}`)
 		wantJoins(t, m, `null`)

@@ -6,9 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/internal/feature"
 	"leat/queries/manage"
-	"leat/queries/querytest"
+	"leat/queries/querytest/entrytest"
 	"leat/queries/source/store"
 	"leat/queries/stored/catalogue"
 )
@@ -153,9 +152,8 @@ func TestViewsOfEarlierPlannersCompareTexts(t *testing.T) {
 	withViewOfPlanner(t, 3, "SELECT id FROM shop.t", func(s *sourceScene) {
 		s.describeLevels("low=1 high=2")
 		s.commit(ticket(1, "low"), ticket(2, "high"), "3=")
-		s.restartManager(func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V05) })
-		s.check(s.send(s.Rebuild, sqlSpec("q", statement)))
-		s.wantPlanner("beside release 0.5", planner05)
+		s.check(s.Delete(s.t.Context(), "q"))
+		s.createWithPlanner(sqlSpec("q", statement), entrytest.Planner05)
 		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = 3 })
 		s.wantTable("q", `{"top":"low","n":2}`)
 		s.wantWarnings("q", `column "level"`, `column "email"`)
@@ -187,8 +185,7 @@ func TestWarningSaysToRebuildAViewThatIsOlderThanTheType(t *testing.T) {
 func TestWarningSaysThatASinkKeyNeedsText(t *testing.T) {
 	withTickets(t, func(s *sourceScene) {
 		const sink = `,"sink":{"kv":"x","key":"email"}`
-		s.restartManager(func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
-		s.create(named("q", `"sql":"SELECT email, max(level) AS v FROM shop.t GROUP BY 1"`+sink))
+		s.createAs06(named("q", `"sql":"SELECT email, max(level) AS v FROM shop.t GROUP BY 1"`+sink))
 		s.wantWarnings("q", "the sink key that is valid only for text", "the sink key that is valid only for text")
 		s.check(s.send(s.Rebuild, named("q", `"sql":"SELECT lower(email) email, max(level) v FROM shop.t GROUP BY 1"`+sink)))
 		s.wantTable("q", `{"email":"ada","v":"high"}`)

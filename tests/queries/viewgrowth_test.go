@@ -7,9 +7,7 @@ import (
 	"testing/synctest"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/log/bus"
-	"leat/queries/manage"
 	"leat/queries/output"
 	"leat/queries/querytest"
 )
@@ -54,22 +52,16 @@ func TestViewsWithEverNewKeys(t *testing.T) {
 	}
 }
 
-// TestKeepLatestIsRefused: the option is refused if it would hide current rows, or if a node of release 0.5 could not
-// read the spec.
+// TestKeepLatestIsRefused: the option is refused if it would hide current rows.
 func TestKeepLatestIsRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		m := startManager(t, querytest.Bus(t, []string{`{"id":1,"k":1,"v":1}`}), "one", func(c *manage.ManagerConfig) {
-			c.Version = querytest.AtVersion(feature.V05)
-		})
+		m := startManager(t, querytest.Bus(t, []string{`{"id":1,"k":1,"v":1}`}), "one")
 		defer m.stop()
 		const sums = `"source":{"topic":"in"},"group_by":["k"],"aggregate":{"v":"sum(v)"},"max_state_bytes":1000000`
-		for members, want := range map[string]fault.Kind{
-			tableIn: fault.Invalid, sums: fault.Invalid, `"sql":"SELECT k, sum(v) FROM \"in\" GROUP BY k"`: fault.Invalid,
-			sums + `,"ttl":10`: fault.Unavailable,
-		} {
+		for _, members := range []string{tableIn, sums, `"sql":"SELECT k, sum(v) FROM \"in\" GROUP BY k"`} {
 			_, _, _, err := m.Create(t.Context(), []byte(named("q", members+`,"results":{"keep_latest":false}`)))
-			if fault.KindOf(err) != want || !strings.Contains(err.Error(), "keep_latest") {
+			if fault.KindOf(err) != fault.Invalid || !strings.Contains(err.Error(), "keep_latest") {
 				t.Errorf("%s: %v", members, err)
 			}
 		}

@@ -7,10 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/manage"
 	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -152,8 +150,8 @@ func TestChangesBehindAJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
-		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Version = querytest.AtVersion(feature.V06) })
-		m.create(`{"name":"q","join":{"on":[["k","k"]],"window":{"within":5},"left":{"topic":"in","event_time":"t"},"right":{"topic":"in","event_time":"t"}},
+		m := startManager(t, b, "one")
+		m.createAs06(`{"name":"q","join":{"on":[["k","k"]],"window":{"within":5},"left":{"topic":"in","event_time":"t"},"right":{"topic":"in","event_time":"t"}},
 			"group_by":["left.k"],"aggregate":{"n":"count()"},"max_state_bytes":1000000,"emit":"changes"}`)
 		m.wantResults()
 		querytest.Append(t, b, 0, `{"t":3,"k":"b"}`)

@@ -93,9 +93,6 @@ func (w *writer) insertOrUpdate(ctx context.Context, c *sql.OnConflict, a assign
 	if err != nil {
 		return err
 	}
-	if err := w.config.Log.CheckLocks(ctx); err != nil { // two clients could both insert a key
-		return err
-	}
 	if err := w.read(ctx, rows, func(values []codecs.Value) error { return u.propose(a.set(values)) }); err != nil {
 		return err
 	}

@@ -2,12 +2,11 @@ package statements
 
 import (
 	"strings"
-	"sync/atomic"
 	"testing"
 
-	"leat/internal/feature"
 	"leat/queries/manage"
 	"leat/queries/querytest"
+	"leat/queries/querytest/entrytest"
 )
 
 // thirds writes out $A and $B, two numbers with the same nearest float.
@@ -66,16 +65,14 @@ func TestDeletionWithoutItsRow(t *testing.T) {
 // TestEarlierObjectsKeepRounding: the state of a view has rounded keys, and so have the deletions in a topic.
 func TestEarlierObjectsKeepRounding(t *testing.T) {
 	t.Parallel()
-	var upgraded atomic.Bool
-	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) {
-		c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load)
-	})
+	var config manage.ManagerConfig
+	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) { config = *c })
 	n.run()
-	n.want(thirds(`CREATE TABLE t (j jsonb); CREATE MATERIALIZED VIEW old AS SELECT count(DISTINCT j) FROM t;
-		CREATE TABLE keyed (k jsonb PRIMARY KEY) WITH (partitions = 1); INSERT INTO keyed VALUES ('[$A]')`),
-		thirds(`INSERT 0 1; the key "[$A]" may be ambiguous…`))
+	n.want(`CREATE TABLE t (j jsonb); CREATE TABLE keyed (k jsonb PRIMARY KEY) WITH (partitions = 1)`, "CREATE TABLE")
+	n.dropCanonicalKeys()
+	entrytest.Store(t, n.manager, config, `{"name":"old","sql":"SELECT count(DISTINCT j) FROM t"}`, entrytest.Planner05)
+	n.want(thirds(`INSERT INTO keyed VALUES ('[$A]')`), thirds(`INSERT 0 1; the key "[$A]" may be ambiguous…`))
 	n.produce("keyed", []byte("[0.3333333333333333]"), "")
-	upgraded.Store(true)
 	n.want(thirds(`CREATE MATERIALIZED VIEW fresh AS SELECT count(DISTINCT j) FROM t;
 		INSERT INTO t VALUES ('[$A]'), ('[$B]'); SELECT * FROM old, fresh`), "1|2")
 	n.want(`SELECT count(*) FROM keyed`, "0")
@@ -85,19 +82,16 @@ func TestEarlierObjectsKeepRounding(t *testing.T) {
 func TestRoundedKeyEqualsTheSameNumber(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{"$A", `{"a":[$A]}`} {
-		var upgraded atomic.Bool
-		n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) {
-			c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load)
-		})
+		n := newNode(t, querytest.Bus(t, nil), Limits{})
 		n.run()
 		want := func(statement, result string) {
 			t.Helper()
 			n.want(thirds(strings.ReplaceAll(statement, "$K", key)), result)
 		}
 		want(`CREATE TABLE child (id int PRIMARY KEY, parent jsonb); INSERT INTO child VALUES (1, '$K');
-			CREATE TABLE parent (k jsonb PRIMARY KEY, same jsonb, n int); INSERT INTO parent VALUES ('$K', '$K', 1)`,
-			"INSERT 0 1; the key…")
-		upgraded.Store(true)
+			CREATE TABLE parent (k jsonb PRIMARY KEY, same jsonb, n int)`, "CREATE TABLE")
+		n.dropCanonicalKeys()
+		want(`INSERT INTO parent VALUES ('$K', '$K', 1)`, "INSERT 0 1; the key…")
 		want(`SELECT count(*) FROM parent WHERE k = same`, "1")
 		want(`SELECT count(*) FROM child JOIN parent ON parent = k`, "1")
 		want(`SELECT count(*) FROM (SELECT k FROM parent UNION SELECT parent FROM child) AS both_tables`, "1")

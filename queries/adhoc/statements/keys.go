@@ -86,7 +86,7 @@ func (w *writer) checkKey(cells []codecs.Value) {
 func (w *writer) warnOfAmbiguousKey() {
 	if w.ambiguous != nil {
 		w.warn(fmt.Sprintf("the key %q may be ambiguous in the records of %q, so a row may be lost at compaction or "+
-			"stored twice; when all nodes are upgraded, copy the rows to a new table with INSERT … SELECT",
+			"stored twice; copy the rows to a new table with INSERT … SELECT",
 			shownKey(string(w.ambiguous)), w.table.Name))
 	}
 }

@@ -1,14 +1,13 @@
 package statements
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 
-	"leat/internal/feature"
-	"leat/queries/manage"
+	"leat/log/bus"
 	"leat/queries/querytest"
 )
 
@@ -75,20 +74,29 @@ func (n *node) checkKeys(of, key string, groups []string) {
 	n.want(`SELECT id, v.n FROM t, v`, fmt.Sprint(len(groups)-1, "|1"))
 }
 
+// dropCanonicalKeys stores the declarations of all tables as release 0.5 did. The tables must be empty.
+func (n *node) dropCanonicalKeys() {
+	txn := bus.Txn{Shard: bus.MetaShard}
+	for _, doc := range n.bus.Stored(bus.MetaShard, "sql-table/") {
+		txn.Puts = append(txn.Puts, bus.Doc{Key: doc.Key, Value: bytes.Replace(doc.Value, []byte(`,"canonical_keys":true`), nil, 1)})
+	}
+	if _, err := n.bus.Transact(n.t.Context(), txn); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
 // TestTopicsKeepTheirRecordKeys: a table that release 0.5 may have written gets a warning instead of other keys.
 func TestTopicsKeepTheirRecordKeys(t *testing.T) {
 	t.Parallel()
-	var upgraded atomic.Bool
-	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) {
-		c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load)
-	})
+	n := newNode(t, querytest.Bus(t, nil), Limits{})
 	n.run()
 	const warning = `; the key "1" may be ambiguous in the records of "old"…`
-	n.want(`CREATE TABLE padded (k bpchar PRIMARY KEY); INSERT INTO padded VALUES ('a'), ('b ')`,
-		`INSERT 0 2; the key "b " may be…`)
-	n.want(`CREATE TABLE sized (k char(2) PRIMARY KEY); INSERT INTO sized VALUES ('b ')`, "INSERT 0 1")
-	n.want(`CREATE TABLE old (k jsonb PRIMARY KEY); INSERT INTO old VALUES ('"1"')`, "INSERT 0 1"+warning)
-	upgraded.Store(true)
+	n.want(`CREATE TABLE padded (k bpchar PRIMARY KEY); CREATE TABLE sized (k char(2) PRIMARY KEY);
+		CREATE TABLE old (k jsonb PRIMARY KEY)`, "CREATE TABLE")
+	n.dropCanonicalKeys()
+	n.want(`INSERT INTO padded VALUES ('a'), ('b ')`, `INSERT 0 2; the key "b " may be…`)
+	n.want(`INSERT INTO sized VALUES ('b ')`, "INSERT 0 1")
+	n.want(`INSERT INTO old VALUES ('"1"')`, "INSERT 0 1"+warning)
 	n.want(`ALTER TABLE old ADD n int; INSERT INTO old VALUES ('2'), ('"a"')`, `INSERT 0 2; the key "2" may be…`)
 	n.want(`INSERT INTO padded VALUES ('b') ON CONFLICT DO NOTHING`, `INSERT 0 1; the key "b" may be…`)
 	n.want(`INSERT INTO old VALUES ('1')`, "INSERT 0 1"+warning)

@@ -11,8 +11,6 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries/manage"
-	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/querytest/fetchtest"
 )
@@ -248,43 +246,4 @@ func TestViewsThatAreOutOfStepGetAWarning(t *testing.T) {
 	defer txn.End()
 	n.wantOf(Request{SQL: `SELECT count(*) FROM t; TABLE doubled`, Transaction: txn}, "2; "+warning)
 	n.want(`SELECT future.n, doubled.n, (SELECT count(*) FROM u) FROM future, doubled`, "1|2|0")
-}
-
-// withoutMoments is a cluster that has moments only once upgraded is closed.
-type withoutMoments struct {
-	*watchedBus
-	upgraded chan struct{}
-}
-
-func (b withoutMoments) HasMoments(context.Context) bool {
-	select {
-	case <-b.upgraded:
-		return true
-	default:
-		return false
-	}
-}
-
-// TestViewsGetMomentsAfterAnUpgrade: stored queries need no rebuild, and write nothing that release 0.5 would misread.
-func TestViewsGetMomentsAfterAnUpgrade(t *testing.T) {
-	t.Parallel()
-	upgraded := make(chan struct{})
-	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) {
-		c.Moments = withoutMoments{c.Topics.(*watchedBus), upgraded}
-	})
-	n.run()
-	n.want(books+";"+move(0)+"; TABLE audit", "2|0")
-	txn := new(Transaction)
-	n.wantOf(Request{SQL: `TABLE total`, Transaction: txn}, "55000")
-	for _, doc := range n.bus.Stored(fakebus.DataShard, "checkpoint/") {
-		if strings.Contains(string(doc.Value), `"whole"`) {
-			t.Errorf("before the upgrade, a checkpoint is %s", doc.Value)
-		}
-	}
-	close(upgraded)
-	n.want(move(1)+"; TABLE audit", "4|0")
-	n.wantOf(Request{SQL: `SELECT 1`, Transaction: txn}, "1")
-	defer txn.End()
-	n.want(move(2)+"; TABLE audit", "6|0")
-	n.wantOf(Request{SQL: `TABLE audit`, Transaction: txn}, "4|0")
 }

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/querytest"
@@ -23,10 +22,7 @@ import (
 type interrupted struct {
 	fakebus.StatementLog
 	beforeTxn, afterLock func()
-	lacksLocks           error
 }
-
-func (l *interrupted) CheckLocks(context.Context) error { return l.lacksLocks }
 
 func (l *interrupted) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 	l.beforeTxn()
@@ -185,14 +181,6 @@ func TestWaitForALockLeavesThePatienceForAProducer(t *testing.T) {
 		}
 		n.want(`INSERT INTO t TABLE t`, "INSERT 0 4")
 	})
-}
-
-// TestOnConflictBesideRelease05: two clients could both insert a key, so the clause is refused. Other writes work.
-func TestOnConflictBesideRelease05(t *testing.T) {
-	t.Parallel()
-	n := start(t, Limits{}).withLog(&interrupted{lacksLocks: feature.V05.Require(feature.StatementLocks)})
-	n.want(`CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); UPDATE t SET id = 2`, "UPDATE 1")
-	n.want(`INSERT INTO t VALUES (3) ON CONFLICT DO NOTHING`, "57P03")
 }
 
 func TestParametersOfOnConflict(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"leat/codecs"
-	"leat/internal/feature"
 )
 
 // An expression for the elements of an array is evaluated with # for the element, .a for one of its members, and other
@@ -31,9 +30,9 @@ var arrays = []*Function{
 	{Name: "filter", Also: "array_filter", Args: []Arg{list, test}, Result: KindArray, Eval: Each(filter), Elements: true,
 		Type: listOfSame, Doc: "the elements for which the condition is true"},
 	{Name: "find", Args: []Arg{list, test}, Result: KindAny, Eval: Each(find), Elements: true, Type: typeOfElement,
-		Needs: feature.FindAndFlatten, Doc: "the first such element, or null: `find(attributes, .key == \"host\").value`"},
+		Doc: "the first such element, or null: `find(attributes, .key == \"host\").value`"},
 	{Name: "flatten", Also: "array_flatten flat", Args: []Arg{list}, Result: KindArray, Eval: Each(flatten),
-		Elements: true, Type: typeOfFlatten, Needs: feature.FindAndFlatten,
+		Elements: true, Type: typeOfFlatten,
 		Doc: "concatenates the arrays in an array, and skips nulls: `flatten(map(orders, .lines))`"},
 	{Name: "reduce", Also: "fold array_reduce", Args: []Arg{list, each, anything("start").optional()}, Result: KindAny,
 		Eval: Each(reduce), Elements: true,

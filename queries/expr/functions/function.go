@@ -10,7 +10,6 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/internal/feature"
 )
 
 // Function is a function of expressions. Unless Nulls is set, a null argument makes the result null without a call.
@@ -30,8 +29,8 @@ type Function struct {
 	Eval any
 	// Earlier takes the place of Eval in queries that release 0.3 or an earlier one stored; nil = it is the same.
 	Earlier any
-	// Needs is the feature that the cluster needs for the function.
-	Needs feature.Feature
+	// AlwaysBytes means that a binary argument is passed as bytes even with expr.Settings.As06.
+	AlwaysBytes bool
 	// Work is the number of steps for each byte of the arguments, in the sense of dataflow.MaxRowWork; 0 = 1.
 	Work int
 	// Type returns the type of the result for arguments that are not null. The second argument of an Each is the

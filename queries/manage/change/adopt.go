@@ -35,7 +35,7 @@ func (tf *tableFollower) adoptTables(
 	if err != nil {
 		return err
 	}
-	if !tf.compiler.continuesWidened(p, old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
+	if !p.ContinuesWidened(old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
 		return errStateMismatch
 	}
 	return tf.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {

@@ -3,7 +3,6 @@ package change
 import (
 	"context"
 
-	"leat/internal/feature"
 	"leat/queries/manage/authz"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -48,9 +47,6 @@ func (c *cascade) checkFutureView(ctx context.Context, name string) error {
 // to the columns that they resolve to before the change. It reports whether it stored any bindings. If so, the caller
 // must check the dependent views and queries again.
 func (c *cascade) bindOldViews() (added bool, _ error) {
-	if !c.compiler.version.Has(feature.ViewBindings) {
-		return false, nil
-	}
 	ctx, tables := authz.Unrestricted(c.ctx), c.compiler.tables
 	for _, name := range c.brokenViews {
 		d, err := c.future.tables.Declaration(ctx, name)

@@ -7,7 +7,6 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -17,7 +16,6 @@ import (
 // brokers implements sinkbind.Brokers. It reaches external Kafka brokers through the sink drivers of this node.
 type brokers struct {
 	catalogue *catalogue.Catalogue
-	version   feature.Source
 	kinds     sink.Kinds
 	// origin reports whether a local topic is a mirror. If so, it returns the kind of the external system, the
 	// connection to it, and the topic's name there. The field may be nil.
@@ -53,7 +51,7 @@ func (b brokers) isUnchanged(query string, s *sink.Sink) bool {
 
 // Probe implements sinkbind.Brokers.
 func (b brokers) Probe(ctx context.Context, query string, s *sink.Sink, inputs []string) ([]string, error) {
-	if err := cmp.Or(b.version.Get().Require(feature.KafkaConnectors), b.checkLoop(s, inputs)); err != nil {
+	if err := b.checkLoop(s, inputs); err != nil {
 		return nil, err
 	}
 	if b.isUnchanged(query, s) {

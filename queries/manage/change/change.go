@@ -3,7 +3,6 @@ package change
 import (
 	"context"
 
-	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/manage/internal/dependencies"
 	"leat/queries/manage/internal/runner"
@@ -30,7 +29,6 @@ type Config struct {
 	Sinks        topic.Producer
 	SinkKinds    sink.Kinds
 	Formats      plan.Formats
-	Version      feature.Source
 	StateBytes   int64
 	SourceOrigin func(topic string) (kind, connection, name string, ok bool)
 
@@ -68,14 +66,14 @@ type Service struct {
 func New(c Config) *Service {
 	s := &Service{catalogue: c.Catalogue}
 	s.compiler = &compiler{
-		topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, version: c.Version, formats: c.Formats,
+		topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, formats: c.Formats,
 		kinds: c.SinkKinds, driver: c.Driver, tables: c.Tables, writers: c.Writers,
-		brokers: brokers{catalogue: c.Catalogue, version: c.Version, kinds: c.SinkKinds, origin: c.SourceOrigin},
+		brokers: brokers{catalogue: c.Catalogue, kinds: c.SinkKinds, origin: c.SourceOrigin},
 	}
 	readers := &readerGuard{catalogue: c.Catalogue, compiler: s.compiler, readers: c.Dependencies.Readers}
 	losses := sweep.Losses{Catalogue: c.Catalogue, Topics: c.Topics, Docs: c.Docs}
 	placer := &placer{
-		docs: c.Docs, catalogue: c.Catalogue, version: c.Version, clock: c.Node.Clock, stateBytes: c.StateBytes,
+		docs: c.Docs, catalogue: c.Catalogue, clock: c.Node.Clock, stateBytes: c.StateBytes,
 		nodeOf: c.NodeOf, usualNodeOf: c.UsualNodeOf,
 	}
 	s.editor = &editor{

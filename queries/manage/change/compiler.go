@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/engine/monitor"
@@ -28,7 +27,6 @@ type compiler struct {
 	topics    bus.Topics
 	docs      bus.ShardedDocs
 	catalogue *catalogue.Catalogue
-	version   feature.Source
 	formats   plan.Formats
 	kinds     sink.Kinds
 	driver    func(to *sink.Target) sink.Driver
@@ -71,25 +69,11 @@ func (c *compiler) currentNames(ctx context.Context) plan.Names {
 	return names
 }
 
-// planner05 is the version of the SQL planner in release 0.5. New queries use it until the whole cluster supports
-// feature.LaterPlanners.
-const planner05 = 1
-
 // newNames returns the name resolution environment for planning a new spec. It also lets the planner sample the latest
 // records of the inputs, which may reveal mistakes in the spec.
 func (c *compiler) newNames(ctx context.Context) plan.Names {
 	names := c.currentNames(ctx)
-	version := c.version.Get()
-	names.Joins06 = !version.Has(feature.PairsOnArrival)
-	if !version.Has(feature.ExactRecords) {
-		names.Records06 = true
-		// Create the resolver again, because the Records06 compatibility flag affects the columns of topics.
-		names.SQLTables = c.tables.Resolver(ctx, names)
-	}
 	names.Records, names.Sinks, names.Writers = c.topics, sinkCheck{c.catalogue, c.driver}, c.writers
-	if !version.Has(feature.LaterPlanners) {
-		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner05)
-	}
 	return names
 }
 
@@ -137,16 +121,10 @@ func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text
 	if err := authz.CheckNewSpec(ctx, body, c.kinds); err != nil {
 		return nil, nil, nil, err
 	}
-	// Read the cluster version before compiling. If the cluster is upgraded meanwhile, the plan's features are then
-	// still checked against the older version.
-	version := c.version.Get()
 	names := c.newNames(ctx)
 	p, w, problems := names.Compile(ctx, body)
 	if len(problems) > 0 {
 		return nil, nil, nil, problems.Fault()
-	}
-	if err := version.Require(p.Features()...); err != nil {
-		return nil, nil, nil, err
 	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, body); err != nil {

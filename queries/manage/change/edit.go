@@ -7,12 +7,10 @@ import (
 	"strings"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/plan/tablechange"
-	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
@@ -134,13 +132,6 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 			"the state of the query does not fit the new spec because of %s: %s computes it anew",
 			strings.Join(bad, ", "), howto.RebuildWithSpec.For(q.Name)).With("differences", bad)
 	}
-	// A node of release 0.6 may drop rows if it resends a webhook batch after the "batch" option was edited. So such an
-	// edit requires that all nodes have been upgraded.
-	if !slices.EqualFunc(old.Sinks, next.Sinks, sameBatch) {
-		if err := ed.compiler.version.Get().Require(feature.WebhookBatchEdits); err != nil {
-			return fault.New(fault.Conflict, codeIncompatible, "%v", err).With("differences", []string{"/sink"})
-		}
-	}
 	if err := ed.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
 	}
@@ -154,7 +145,5 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	}
 	return err
 }
-
-func sameBatch(a, b sink.Sink) bool { return a.Settings["batch"] == b.Settings["batch"] }
 
 const codeIncompatible = "state_incompatible"

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/internal/iolock"
 	"leat/log/bus"
@@ -45,7 +44,6 @@ const loadCacheTTL = 2 * time.Second
 type placer struct {
 	docs        bus.ShardedDocs
 	catalogue   *catalogue.Catalogue
-	version     feature.Source
 	clock       bus.Clock
 	nodeOf      func(shard uint64) string // the node that runs the queries of a shard, or ""
 	usualNodeOf func(shard uint64) string // the node that runs them while all nodes are healthy, or ""
@@ -142,12 +140,7 @@ func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64
 	if p.onRequestedNode(ctx, q) {
 		return q.Shard, nil
 	}
-	cannotMove := p.version.Get().Require(feature.RebuildElsewhere)
-	if cannotMove != nil && p.nodeOf(q.Shard) == requestedNode(ctx) {
-		return q.Shard, nil // release 0.5 cannot move a query, so it is rebuilt on the stand-in
-	}
-	shard, err := p.shardFor(ctx, "")
-	return shard, cmp.Or(err, cannotMove)
+	return p.shardFor(ctx, "")
 }
 
 // onRequestedNode reports whether version v is on the node that OnNode has requested. It is true if there is no such

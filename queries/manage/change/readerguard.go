@@ -145,7 +145,7 @@ func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catal
 	var entries []catalogue.Entry
 	err := g.recompileDownstream(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {
 		old, err := g.catalogue.Compile(ctx, v)
-		if err == nil && !p.ReadsAlike(old) && !g.compiler.continuesWidened(p, old) {
+		if err == nil && !p.ReadsAlike(old) && !p.ContinuesWidened(old) {
 			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+
 				"fit the new spec, because other fields tell the rows apart: %s computes both anew",
 				v.Name, howto.RebuildWithSpec.For(edited.Name)).With("readers", []string{v.Name})

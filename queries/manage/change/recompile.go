@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/queries/manage/authz"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -144,12 +143,6 @@ func (c *compiler) withWidenedStages(ctx context.Context, q *catalogue.Query) (_
 		return nil, err
 	}
 	return q.WithVersion(next, q.Role), nil
-}
-
-// continuesWidened reports whether plan p can continue with the state of plan old after some columns got wider types.
-// It also requires that all nodes of the cluster can run p.
-func (c *compiler) continuesWidened(p, old *plan.Plan) bool {
-	return p.ContinuesWidened(old) && (!p.KeepsIntegerSums() || c.version.Has(feature.WidenedSums))
 }
 
 // checkSpec returns the reason why the spec of version v is incompatible with the current tables, or "". The spec is

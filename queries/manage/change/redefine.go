@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 
-	"leat/internal/feature"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/manage/authz"
@@ -136,14 +135,7 @@ func (r *redefiner) declare(
 	}
 	if present == nil {
 		next = new(*next)
-		next.CanonicalKeys = next.NeedsCanonicalKeys() && r.compiler.version.Has(feature.CanonicalKeys)
-	}
-	if next.Bindings != nil && !r.compiler.version.Has(feature.ViewBindings) {
-		next = new(*next)
-		next.Bindings = nil
-	}
-	if err := r.compiler.version.Get().Require(next.Features()...); err != nil {
-		return present, nil, err
+		next.CanonicalKeys = next.NeedsCanonicalKeys()
 	}
 	next, err = r.compiler.tables.Prepare(ctx, r.compiler.currentNames(ctx), next, change.Replace)
 	return present, next, err

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/manage/authz"
 	"leat/queries/spec"
@@ -19,10 +18,6 @@ import (
 // SQL text is not rewritten, so the caller has to replace the statements that use the old name. Until then,
 // non-materialized views that use the old name do not work.
 func (ed *editor) Rename(ctx context.Context, from, to string) error {
-	if err := ed.compiler.version.Get().Require(feature.RenamedQueries); err != nil {
-		// Not all nodes support renaming yet. Return a permanent error, so that callers do not keep retrying.
-		return fault.New(fault.Conflict, codeIncompatible, "%v", err)
-	}
 	return ed.catalogue.Alter(ctx, "rename", from, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if _, err := ed.catalogue.Find(to); fault.KindOf(err) != fault.NotFound {
 			return true, cmp.Or[error](err, fault.New(fault.Conflict, "query_exists", "there is a query %q", to))

@@ -24,9 +24,6 @@ type passedMoments struct {
 	docs    map[docKey]bus.Doc
 }
 
-// HasMoments implements moments.Log.
-func (b *Bus) HasMoments(context.Context) bool { return true }
-
 // stableOffsets returns those of a topic. The caller holds mu.
 func (b *Bus) stableOffsets(t *topic) (offsets []log.Offset) {
 	for _, part := range t.parts {

@@ -83,9 +83,6 @@ func errLocked() error {
 	return fault.New(fault.Conflict, bus.CodePartitionLocked, "the partition is locked")
 }
 
-// CheckLocks implements tablewrite.Log.
-func (StatementLog) CheckLocks(context.Context) error { return nil }
-
 // Lock implements tablewrite.Log. It does not wait for other locks. While the lock has records in a partition, that
 // must have no transaction of Bus.Begin.
 func (l StatementLog) Lock(_ context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {

@@ -29,11 +29,6 @@ func (k *Kept) moment(ctx context.Context, r *Reader) (_ int64, err error) {
 	if k.ms != 0 {
 		return k.ms, nil
 	}
-	if !r.config.Moments.HasMoments(ctx) {
-		return 0, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
-			"a transaction cannot keep its moment until all nodes of the cluster have been upgraded").
-			WithHint("Use the isolation level READ COMMITTED until then.")
-	}
 	k.ms, k.release, err = r.config.Moments.PinAll(ctx, r.config.Clock, func(ctx context.Context) error {
 		return r.config.Topics.Barrier(ctx, bus.MetaShard)
 	})

@@ -49,7 +49,7 @@ func (m *Moment) Fix(ctx context.Context, kept *Kept) (err error) {
 	if kept != nil {
 		return m.fixKept(ctx, topics)
 	}
-	if !m.gaveUp && m.needsCut(topics) && m.config.Moments.HasMoments(ctx) {
+	if !m.gaveUp && m.needsCut(topics) && m.config.Moments.HasMoments() {
 		if err := m.seek(ctx, topics); err != nil || m.cut != nil {
 			return err
 		}

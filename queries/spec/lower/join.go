@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"leat/internal/feature"
 	"leat/queries/expr"
 	"leat/queries/relation"
 	"leat/queries/spec"
@@ -84,9 +83,6 @@ func hiddenSide(name string) relation.UnknownName {
 func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Join {
 	op := relation.Join{Type: j.Type, Unkeyed: j.Unkeyed, Filtered: j.Filter != nil, Reach: j.Reach}
 	op.Early = b.stage.EarlyPairs
-	if j.Static {
-		b.stage.Features = append(b.stage.Features, feature.FileJoins)
-	}
 	sides := [2]*relation.Node{left, b.stage.Inputs[source].rows}
 	for _, pair := range j.On {
 		var values [2]relation.Output

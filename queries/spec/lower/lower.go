@@ -8,7 +8,6 @@ package lower
 import (
 	"slices"
 
-	"leat/internal/feature"
 	"leat/queries/expr"
 	"leat/queries/relation"
 	"leat/queries/spec"
@@ -36,9 +35,8 @@ type Query struct {
 	Notices  spec.Warnings // about expressions that have another meaning in other languages
 	Unequal  spec.Warnings // about pairs in "on" that are never equal
 	Expected Expected
-	Divides  bool              // the stage has a quotient or an average of decimals
-	ByValue  string            // its first expression in which release 0.4 treats times differently; "" if there is none
-	Features []feature.Feature // that the cluster needs for the stage
+	Divides  bool   // the stage has a quotient or an average of decimals
+	ByValue  string // its first expression in which release 0.4 treats times differently; "" if there is none
 
 	planned   []*relation.Node // the stages of Statement before Rows
 	read      []sql.Use        // its tables, in the order of these stages

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/internal/feature"
 	"leat/queries/expr"
 	"leat/queries/relation"
 	"leat/queries/spec"
@@ -119,12 +118,8 @@ func (b *binder) unnest(m *unnestMember, level int) {
 		Checked: in.fields != nil && in.fields.Format != nil, Plain: in.fields == nil && b.Settings.As04(),
 		Renumber: in.unnested > maxShifted || m.at.Parent.Kind == codecs.Array,
 	}
-	if op.Renumber {
-		b.stage.Features = append(b.stage.Features, feature.UnnestLists)
-	}
 	if m.filter != nil {
 		op.Condition = b.condition(relation.New(op, b.rows), m.filter, "a filter")
-		b.stage.Features = append(b.stage.Features, feature.UnnestFilters)
 	}
 	b.apply(op)
 }

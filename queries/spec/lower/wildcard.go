@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"leat/codecs"
-	"leat/internal/feature"
 	"leat/queries/expr"
 	"leat/queries/relation"
 	"leat/queries/spec"
@@ -23,7 +22,6 @@ type fieldEdit struct {
 // wildcard lowers a "select" that keeps all fields, and returns the outputs of its relation.Project.
 func (b *binder) wildcard(w *spec.Wildcard) []relation.Output {
 	q, op := b.stage, relation.Extend{Of: w.Of}
-	q.Features = append(q.Features, feature.SelectWildcard)
 	if len(w.Of.Steps()) > 0 && !b.canSpread(w) {
 		op.Of = codecs.Path{}
 	}

@@ -218,7 +218,7 @@ func (d *Definition) sourceOptions() map[string]json.RawMessage {
 	return options
 }
 
-// HasRecordOptions reports whether the table needs feature.RecordOptions.
+// HasRecordOptions reports whether the table has lines of text, generated columns, bad_records or canonical keys.
 func (d *Definition) HasRecordOptions() bool {
 	return d.HasLines() || d.hasGenerated() || d.Options["bad_records"] != nil || d.CanonicalKeys
 }

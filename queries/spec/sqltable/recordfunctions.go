@@ -1,8 +1,6 @@
 package sqltable
 
 import (
-	"slices"
-
 	"leat/dataflow"
 	"leat/queries/sql"
 	"leat/queries/sql/sqltype"
@@ -61,13 +59,6 @@ func (d *Definition) defaultTimeColumn() *Column {
 		}
 	}
 	return nil
-}
-
-func (d *Definition) readsRecordType() bool {
-	return slices.ContainsFunc(d.Columns, func(c Column) bool {
-		_, calls := withoutRecordCalls(c.Generated)
-		return slices.ContainsFunc(calls, func(call recordCall) bool { return call.isType })
-	})
 }
 
 // RequiredType returns sql.Usage.RecordType for the table with a name in the statement.

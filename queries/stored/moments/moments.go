@@ -35,8 +35,6 @@ import (
 
 // Log has the moments of topics, and their pins. Errors are faults.
 type Log interface {
-	// HasMoments reports whether all nodes have moments. The other methods may be called only then.
-	HasMoments(ctx context.Context) bool
 	// Ends returns where some topics end at a moment, or at bus.Present.
 	Ends(ctx context.Context, topics []string, atMs int64) (bus.Ends, error)
 	// AllShards is like Ends for no topics, but concerns all shards that are not down.
@@ -77,7 +75,7 @@ func (f *Finder) CountIn(pool *memory.Pool) {
 }
 
 // HasMoments reports whether cuts can be aligned. Otherwise only Newest may be called.
-func (f *Finder) HasMoments(ctx context.Context) bool { return f.Log != nil && f.Log.HasMoments(ctx) }
+func (f *Finder) HasMoments() bool { return f.Log != nil }
 
 // Cut has the ends of some inputs. They belong together if it IsWhole. Its maps must not be changed.
 type Cut struct {

@@ -90,7 +90,7 @@ func (a *Attempt) takeEnds(ctx context.Context) (map[int32]log.Offset, error) {
 			withheld[p], w.metProducer = at.End(), w.metProducer || !at.HeldBy.IsLock()
 		}
 	}
-	if len(withheld) > 0 && !lacksLocks(w.log.CheckLocks(ctx)) {
+	if len(withheld) > 0 {
 		w.turn.leave()
 		if err := w.awaitStable(ctx, withheld); err != nil {
 			return nil, err

@@ -38,8 +38,6 @@ type Log interface {
 	Wait(topic string, partition int32, after log.Offset) (<-chan struct{}, error)
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-	// CheckLocks returns feature.ErrUpgradePending while some node may not support Lock and bus.Txn.Expects.
-	CheckLocks(ctx context.Context) error
 	Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error)
 	// BeginPassing is like Lock, but its transaction neither waits for locks nor blocks them.
 	BeginPassing(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error)
@@ -152,12 +150,7 @@ func (w *write) try(ctx context.Context, optimistic bool) error {
 	a := w.last
 	partitions := a.partitions()
 	if len(partitions) <= 1 && (a.isEmpty() || !a.hasRead() && a.isSmall()) {
-		return w.appendEach(ctx, a)
-	}
-	if err := w.log.CheckLocks(ctx); lacksLocks(err) {
-		return w.appendEach(ctx, a)
-	} else if err != nil {
-		return err
+		return w.appendBlock(ctx, a)
 	}
 	shard, shared := w.sharedShard(partitions)
 	oneCommand := shared && a.isSmall()
@@ -189,6 +182,17 @@ func (w *write) compute(ctx context.Context, locked map[int32]log.Offset) error 
 	a.finish()
 	w.last = a
 	return ctx.Err()
+}
+
+// appendBlock appends the records of an attempt without any condition. The attempt has at most one block, so that is
+// atomic.
+func (w *write) appendBlock(ctx context.Context, a *Attempt) (err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), appendTime)
+	defer cancel()
+	for partition, blocks := range a.records {
+		_, err = w.log.Append(ctx, bus.Append{Topic: w.topic.Name, Partition: partition, Block: blocks[0]})
+	}
+	return err
 }
 
 // sharedShard returns the shard that holds all of partitions. shared is false if there is no such shard.

@@ -3,7 +3,6 @@ package tablewrite
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -13,7 +12,6 @@ import (
 
 	"leat/internal/arrival"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/querytest/fakebus"
@@ -29,7 +27,6 @@ type scene struct {
 	topic  bus.Topic
 
 	twoShards bool
-	locksErr  error // result of CheckLocks
 	// before is called before each step that writes. An error replaces the step.
 	before func(step string) error
 
@@ -62,8 +59,6 @@ func (s *scene) Locate(_ string, partition int32) (bus.Location, bool) {
 	}
 	return bus.Location{Shard: 2}, true
 }
-
-func (s *scene) CheckLocks(context.Context) error { return s.locksErr }
 
 func (s *scene) Append(ctx context.Context, a bus.Append) (bus.Appended, error) {
 	if err := s.step("plain"); err != nil {
@@ -367,25 +362,6 @@ func TestStatementsOfANodeTakeTurns(t *testing.T) {
 		s.want("txn txn txn", "a=+ a=++ a=+++")
 		if left := len(s.writer.turns.queues); left > 0 {
 			s.t.Errorf("%d queues are left", left)
-		}
-	})
-}
-
-func TestNoNewCommandBesideRelease05(t *testing.T) {
-	inBubble(t, func(s *scene) {
-		s.locksErr = feature.V05.Require(feature.StatementLocks)
-		s.mustWrite(s.update("a", "x"))
-		s.want("plain plain", "a=+ x=+")
-	})
-}
-
-// TestUnknownVersionIsNotRelease05: a statement must not give up atomicity because the node is not ready for another
-// reason than an upgrade.
-func TestUnknownVersionIsNotRelease05(t *testing.T) {
-	inBubble(t, func(s *scene) {
-		s.locksErr = fault.New(fault.Unavailable, "not_ready", "this node is restoring shard 1 from a snapshot")
-		if err := s.write(s.update("a", "x")); !errors.Is(err, s.locksErr) || len(s.steps) > 0 {
-			s.t.Errorf("got the error %v after the steps %q, want %v and no steps", err, s.steps, s.locksErr)
 		}
 	})
 }

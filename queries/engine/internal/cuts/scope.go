@@ -1,19 +1,15 @@
 package cuts
 
 import (
-	"context"
-
 	"leat/queries/plan"
 	"leat/queries/stored/moments"
 )
 
 // Scope says which inputs of a job are read only up to the current cut. The zero value selects no input.
 type Scope struct {
-	// aligned means that all inputs share one cut, which requires every node of the cluster to support moments. Otherwise
-	// each database source and each upstream query has its own cuts, and only inputs that derive from a database use cuts.
+	// aligned means that all inputs share one cut. Otherwise each database source and each upstream query has its own
+	// cuts, and only inputs that derive from a database use cuts.
 	aligned bool
-	// AwaitsMoments means that the inputs would share one cut if every node supported moments.
-	AwaitsMoments bool
 
 	Some   bool // at least one input is read only up to the current cut
 	others bool // unbounded inputs that do not come from a database are read only up to the current cut
@@ -26,14 +22,11 @@ func (s Scope) has(source *plan.Source) bool { return source.Cuts || s.others &&
 
 // ScopeOf returns which inputs of a plan are read only up to the current cut. If mayAlign is false, the inputs are
 // never aligned at a common moment.
-func ScopeOf(ctx context.Context, p *plan.Plan, finder *moments.Finder, mayAlign bool) (s Scope) {
+func ScopeOf(p *plan.Plan, finder *moments.Finder, mayAlign bool) (s Scope) {
 	if !p.FollowsCuts() && !p.FollowsSource() {
 		return s
 	}
-	if finder.Log != nil && mayAlign {
-		s.aligned = finder.HasMoments(ctx)
-		s.AwaitsMoments = !s.aligned
-	}
+	s.aligned = mayAlign && finder.HasMoments()
 	s.others, s.Total = s.aligned && p.FollowsCuts(), s.aligned
 	for i := range p.Sources {
 		s.Some, s.Total = s.Some || s.has(&p.Sources[i]), s.Total && s.has(&p.Sources[i])

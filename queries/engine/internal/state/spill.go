@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 
-	"leat/internal/feature"
 	"leat/queries/node/statebudget"
 )
 
@@ -36,7 +35,7 @@ func (k *Keyed) IsOnDisk() bool { return k.spills() && k.store.IsPartial() }
 // spillable returns the total size of the window, session and join state that supports spilling. The ready result is
 // the portion that can be spilled immediately.
 func (k *Keyed) spillable() (total, ready int64) {
-	if !k.spills() || !k.Version.Has(feature.SpilledWindows) {
+	if !k.spills() {
 		return 0, 0
 	}
 	return k.graph.Spillable()
@@ -49,14 +48,6 @@ func (k *Keyed) spill() (spilled bool, err error) {
 		return false, nil
 	}
 	return k.graph.Spill(k.allowance / 2)
-}
-
-// FollowVersion applies the feature gate for spilling the values that aggregates such as array_agg collect. The values
-// of large groups spill to disk only once the cluster's feature version allows it.
-func (k *Keyed) FollowVersion() {
-	for _, v := range k.spilledValues {
-		v.SetEnabled(!k.spills() || k.Version.Has(feature.SpilledValues))
-	}
 }
 
 // State is evicted only between the steps of the job's loop, so a step must not use too much memory. StepBytes limits

@@ -5,10 +5,8 @@ import (
 
 	"leat/dataflow"
 	"leat/dataflow/crew"
-	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
-	"leat/operators/aggregates"
 	"leat/queries/engine/internal/epochstore"
 	"leat/queries/node/statebudget"
 	"leat/queries/plan"
@@ -21,7 +19,6 @@ type Config struct {
 	Topics  bus.TopicReader
 	Logs    *epochstore.Store
 	Account *statebudget.Account
-	Version feature.Source // the cluster's feature version, which determines the kinds of state that may spill
 	// HoldCopy acquires the on-disk store for evicted keyed state. It returns nil if all state has to fit in memory.
 	HoldCopy func() Copy
 	IsBehind func() bool // reports whether the job has unread records, or the operators have pending output
@@ -42,10 +39,9 @@ type Options struct {
 // env holds what Keyed, Limits and stateLog share.
 type env struct {
 	Config
-	options       Options
-	graph         *dataflow.Graph
-	crew          *crew.Crew
-	spilledValues []*aggregates.SpilledValues // per-operator spill storage for aggregates such as array_agg
+	options Options
+	graph   *dataflow.Graph
+	crew    *crew.Crew
 }
 
 // State is the state of a job's operators. Only the job's goroutine may use it.
@@ -68,9 +64,8 @@ func New(c Config) *State {
 
 // Open attaches s to a newly built pipeline whose operators are empty. It discards any previous state.
 func (s *State) Open(built *plan.Pipeline, workers *crew.Crew, o Options) {
-	s.env.graph, s.env.spilledValues, s.env.crew, s.env.options = built.Graph, built.SpilledValues, workers, o
+	s.env.graph, s.env.crew, s.env.options = built.Graph, workers, o
 	s.Keyed.open()
-	s.Keyed.FollowVersion()
 	s.env.Account.SetLimit(s.Limits.memoryLimit())
 }
 

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/engine"
@@ -41,7 +40,6 @@ type Config struct {
 	Catalogue  *catalogue.Catalogue
 	Spaces     sink.Namespaces
 	Nodes      Nodes
-	Version    feature.Source
 	Owner      string
 	Results    bus.Retention
 	Options    engine.Options
@@ -300,7 +298,7 @@ func (u *Runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine
 	c := engine.Config{
 		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
 		Tables: q.TablesFingerprint(), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
-		Options: u.config.Options, Version: u.config.Version, Mirrors: u.config.Mirrors,
+		Options: u.config.Options, Mirrors: u.config.Mirrors,
 		Budget: u.config.Budget, Admission: u.buffers.jobs, Feeds: u.buffers.feeds, Moments: u.config.Moments,
 	}
 	if u.config.HoldCopy != nil {

@@ -1,0 +1,59 @@
+// Package entrytest stores queries as earlier releases did, for tests of how they continue.
+package entrytest
+
+import (
+	"context"
+	"testing"
+
+	"leat/log/bus"
+	"leat/queries/manage"
+	"leat/queries/manage/authz"
+	"leat/queries/querytest/fakebus"
+	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/sqlcatalog"
+)
+
+// Planner05 is the version of the SQL planner in release 0.5.
+const Planner05 = 1
+
+// Store adds a query to the catalogue of m, whose configuration is c, with the entry that release 0.6 would write.
+// planner is the version of the SQL planner, or 0 for the newest. Release 0.5 wrote the same entry with Planner05.
+func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string, planner int) {
+	t.Helper()
+	ctx := t.Context()
+	queries := catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
+	tables := sqlcatalog.New(sqlcatalog.Config{
+		Topics: c.Topics, Docs: c.Docs, Queries: queries, Clock: c.Clock, Allow: authz.CheckTable,
+		AllowQuery: authz.CheckQuery,
+		Preview:    func(ctx context.Context, draft spec.Draft) ([][]byte, error) { return m.SampleOf(ctx, draft) },
+	})
+	names := m.PlanNames(ctx)
+	names.Joins06, names.Records06 = true, true
+	names.SQLTables = tables.Resolver(ctx, names)
+	if planner != 0 {
+		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner)
+	}
+	p, _, problems := names.Compile(ctx, []byte(text))
+	if len(problems) > 0 {
+		t.Fatal(problems.Fault())
+	}
+	formats, err := p.Pins(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := catalogue.Entry{Name: p.Name, CreatedMs: c.Clock.Now().UnixMilli(), Claim: &catalogue.Claim{}}
+	e.Version = catalogue.Version{
+		Spec: []byte(text), Shard: fakebus.DataShard, Zones: p.Zones(), Reads: p.Reads(), Tables: p.SourceTables(),
+		StatefulNodes: p.StatefulNodes(), SQL: p.SQLPins(), Formats: formats,
+		Release: "0.4", Sessions: 1, ExactKeys: p.ExactKeys, PushesFilters: p.PushesFilters(),
+	}
+	err = queries.Change(ctx, func(txn *bus.Txn, ids *catalogue.IDs) (bool, error) {
+		e.ID = ids.Next()
+		return false, catalogue.Put(txn, e)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
