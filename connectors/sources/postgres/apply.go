@@ -25,22 +25,14 @@ type transaction struct {
 // applier dispatches the messages of the replication stream. After a restart, it skips the changes that are already
 // stored.
 type applier struct {
-	applierEnv
-}
-
-// applierEnv holds the dependencies of the type applier. They are set in wiring.go.
-type applierEnv struct {
-	writer *store.Writer
-	tx     *transaction
-
-	progress *progress
-	matcher  *matcher
-	rows     *rowWriter
-	verifier *verifier
-
-	restartWithNewSlot func(reason string) error
-	messageArrived     func(m *pglogrepl.LogicalDecodingMessage) error
-	dropTruncated      func()
+	*session
+	tx         *transaction
+	progress   *progress
+	slotKeeper *slotKeeper
+	verifier   *verifier
+	copier     *copier
+	matcher    *matcher
+	rows       *rowWriter
 }
 
 func (ap *applier) applyBatch(batch []byte) (err error) {
@@ -65,11 +57,28 @@ func (ap *applier) keepalive(at lsn, asked bool) error {
 		return nil
 	}
 	resuming := ap.progress.resuming
-	if err := ap.progress.reach(at); err != nil || ap.progress.resuming {
+	if err := ap.reach(at); err != nil || ap.progress.resuming {
 		return err
 	}
 	if resuming || asked && ap.progress.reached > ap.progress.position.LSN || ap.verifier.hasPassedSample() {
-		return ap.progress.save()
+		return ap.verifier.save()
+	}
+	return nil
+}
+
+// reach records that all transactions before the WAL position at have arrived.
+func (ap *applier) reach(at lsn) error {
+	pr := ap.progress
+	pr.reached = max(pr.reached, at)
+	if !pr.resuming {
+		return nil
+	}
+	if pr.expectsLast && pr.reached > pr.position.Last.LSN {
+		return ap.slotKeeper.restartWithNewSlot(otherHistory)
+	}
+	if !pr.expectsLast && pr.reached >= pr.position.LSN {
+		pr.resuming = false
+		ap.stream.EnableConfirming()
 	}
 	return nil
 }
@@ -110,21 +119,21 @@ func (ap *applier) commit(end lsn) error {
 	x := ap.tx
 	x.open = false
 	if x.stored != math.MaxUint64 && x.changes < x.stored {
-		return ap.restartWithNewSlot("Postgres has sent a transaction again with fewer changes")
+		return ap.slotKeeper.restartWithNewSlot("Postgres has sent a transaction again with fewer changes")
 	}
 	// Before Postgres 15, the stream also contains the transactions on other tables, without their changes.
 	if x.changes == 0 {
 		return ap.keepalive(end, false)
 	}
-	if err := ap.progress.reach(end); err != nil {
+	if err := ap.reach(end); err != nil {
 		return err
 	}
 	ap.progress.position.Partial, ap.progress.position.Changes = false, 0
 	ap.verifier.noteCommit(end)
-	if err := ap.progress.advance(); err != nil {
+	if err := ap.verifier.advance(); err != nil {
 		return err
 	}
-	if ap.verifier.noted && ap.writer.Unmarked() < markBytes {
+	if ap.verifier.noted && ap.Writer.Unmarked() < markBytes {
 		return nil // wait for the catalog check, so that one write stores both records and cut
 	}
 	return ap.progress.mark()
@@ -170,7 +179,7 @@ func (ap *applier) firstChange() error {
 			x.stored = p.Changes
 		}
 	case ap.progress.expectsLast || x.LSN < p.LSN:
-		return ap.restartWithNewSlot(otherHistory)
+		return ap.slotKeeper.restartWithNewSlot(otherHistory)
 	default:
 		*p = position{
 			Origin: p.Origin, LSN: x.LSN, Last: x.commit, Partial: true, Unverified: p.Unverified, Switchover: p.Switchover,
@@ -186,7 +195,7 @@ func (ap *applier) applyTruncateOrMessage(message []byte) error {
 	}
 	switch m := parsed.(type) {
 	case *pglogrepl.LogicalDecodingMessage:
-		return ap.messageArrived(m)
+		return ap.copier.messageArrived(m)
 	case *pglogrepl.TruncateMessage:
 		for _, oid := range m.RelationIDs {
 			if err := ap.truncate(oid); err != nil {
@@ -212,7 +221,7 @@ func (ap *applier) truncate(oid uint32) error {
 		return nil
 	}
 	if t.state == store.Copying {
-		ap.dropTruncated()
+		ap.copier.dropTruncated()
 	}
 	return t.writer.DeleteBefore(t.writer.Next(), ap.rows.headers(store.OpTruncate), ap.progress.position)
 }

@@ -116,10 +116,14 @@ func (g *recordRange) prepare(t *table) {
 	}
 }
 
-// backfiller runs the backfills of all tables in round-robin order, between batches of the replication stream.
+// backfiller runs the backfills of tableSet.changing in round-robin order, between batches of the replication stream.
 type backfiller struct {
-	backfillerEnv
-	changing []*table // queue of the tables with a migration or a backfill; some may be done
+	*session
+	progress *progress
+	tables   *tableSet
+	migrator *migrator
+	verifier *verifier
+
 	// Until the time backfillAfter, pending replication messages go first. So they get at least half of the time.
 	backfillAfter time.Time
 
@@ -127,35 +131,10 @@ type backfiller struct {
 	row    []byte   // buffer
 }
 
-// backfillerEnv holds the dependencies of the type backfiller. They are set in wiring.go.
-type backfillerEnv struct {
-	maxRecordBytes int
-
-	progress *progress
-	tables   *tableSet
-
-	hasInput     func() bool
-	endMigration func(*table)
-}
-
-// queueBackfill adds t to the queue, unless it is already there.
-func (bf *backfiller) queueBackfill(t *table) {
-	if !slices.Contains(bf.changing, t) {
-		bf.changing = append(bf.changing, t)
-	}
-}
-
-// endMigrations ends each migration for which all changes with the old columns have arrived.
-func (bf *backfiller) endMigrations() {
-	for _, t := range bf.changing {
-		bf.endMigration(t)
-	}
-}
-
 // backfillReady returns a closed channel if backfillNext should run now, and otherwise nil.
 func (bf *backfiller) backfillReady() <-chan struct{} {
-	if len(bf.changing) == 0 || !slices.ContainsFunc(bf.changing, bf.canBackfill) ||
-		bf.hasInput() && time.Now().Before(bf.backfillAfter) {
+	if len(bf.tables.changing) == 0 || !slices.ContainsFunc(bf.tables.changing, bf.canBackfill) ||
+		len(bf.stream.Batches()) > 0 && time.Now().Before(bf.backfillAfter) {
 		return nil
 	}
 	ready := make(chan struct{})
@@ -169,25 +148,25 @@ func (bf *backfiller) canBackfill(t *table) bool {
 
 // backfillNext rewrites one batch of records for the next table in the queue.
 func (bf *backfiller) backfillNext() error {
-	began, i := time.Now(), slices.IndexFunc(bf.changing, bf.canBackfill)
-	t := bf.changing[i]
-	bf.changing = slices.Delete(bf.changing, i, i+1)
+	began, i := time.Now(), slices.IndexFunc(bf.tables.changing, bf.canBackfill)
+	t := bf.tables.changing[i]
+	bf.tables.changing = slices.Delete(bf.tables.changing, i, i+1)
 	if t.state != store.Following {
 		return nil
 	}
-	bf.endMigration(t)
+	bf.migrator.endMigration(t)
 	if t.detail.Backfill != nil {
 		if err := bf.backfillSome(t); err != nil {
 			return err
 		}
 	}
 	if t.detail.Backfill != nil {
-		bf.changing = append(bf.changing, t)
+		bf.tables.changing = append(bf.tables.changing, t)
 	} else if t.hasQueuedCopy() {
 		bf.tables.epoch++ // makes the copier look for the queued copy again
 	}
 	bf.backfillAfter = time.Now().Add(time.Since(began))
-	return bf.progress.save()
+	return bf.verifier.save()
 }
 
 // backfillSome rewrites the next records of t, and ends the backfill after the last one.
@@ -208,8 +187,8 @@ func (bf *backfiller) backfillSome(t *table) (err error) {
 				return
 			}
 			bf.row = t.layout.AppendRow(bf.row[:0], nothing, bf.values)
-			if size := len(record.Key) + len(bf.row); size > bf.maxRecordBytes {
-				bf.tables.stop(t, pgtext.TooLarge(record.Key, size, bf.maxRecordBytes))
+			if size := len(record.Key) + len(bf.row); size > bf.MaxRecordBytes {
+				bf.tables.stop(t, pgtext.TooLarge(record.Key, size, bf.MaxRecordBytes))
 				return
 			}
 			t.writer.Put(headers, record.Key, bf.row)

@@ -4,18 +4,14 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jackc/pglogrepl"
 
 	"leat/connectors/sources/postgres/chunks"
-	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
-	"leat/connectors/sources/postgres/publications"
 	"leat/log"
 	"leat/queries/source/store"
 )
@@ -76,58 +72,40 @@ type tableCopy struct {
 	aheadBytes       int
 }
 
-// copier copies the tables that need it, one at a time.
+// copier copies the tables that need it, one at a time. The copy in progress is tableSet.copying.
 type copier struct {
-	copierEnv
-	current *tableCopy // nil if no table is being copied
-	idle    uint64     // the last tableSet.epoch in which no table needed a copy
-}
+	*session
+	tx             *transaction
+	progress       *progress
+	tables         *tableSet
+	examiner       *examiner
+	partitionCache *partitionCache
+	reviewer       *reviewer
+	verifier       *verifier
 
-// copierEnv holds the dependencies of the type copier. They are set in wiring.go.
-type copierEnv struct {
-	ctx          context.Context
-	control      *pgsession.Control
-	publications *publications.Set
-	slot         string
-	writer       *store.Writer
-	logger       *slog.Logger
-	readerConfig chunks.Config
-	tx           *transaction
-
-	progress *progress
-	tables   *tableSet
-	examiner *examiner
-
-	report          func(waiting string)
-	emit            func(content string) (lsn, error)
-	background      func(work func() error)
-	addRow          func(t *table, headers log.Headers, row []byte) bool
-	reportInvisible func(xid uint32)
-	observeTable    func(*table) error
-	reviewVersions  func(*table)
-	awaitsReconnect func(*table) bool
+	idle uint64 // the last tableSet.epoch in which no table needed a copy
 }
 
 // scheduleCopy starts the next table copy if none is in progress. If the current copy is not waiting for anything,
 // scheduleCopy starts its reader or writes its final logical message.
 func (cp *copier) scheduleCopy() error {
-	for cp.current == nil && cp.idle != cp.tables.epoch {
+	for cp.tables.copying == nil && cp.idle != cp.tables.epoch {
 		t := cp.nextToCopy()
 		if t == nil {
 			cp.idle = cp.tables.epoch
 			break
 		}
-		if cp.awaitsReconnect(t) {
+		if cp.partitionCache.awaitsReconnect(t) {
 			break
 		}
 		if err := cp.newCopy(t); err != nil {
 			return err
 		}
-		if err := cp.progress.save(); err != nil {
+		if err := cp.verifier.save(); err != nil {
 			return err
 		}
 	}
-	switch c := cp.current; {
+	switch c := cp.tables.copying; {
 	case c == nil || c.rowBatches != nil || c.awaited != "":
 		return nil
 	case c.table.detail.Read:
@@ -155,8 +133,11 @@ func (cp *copier) nextToCopy() *table {
 
 // newCopy makes t the current copy, unless t turns out to have a problem or to need a new connection.
 func (cp *copier) newCopy(t *table) error {
-	if err := cp.observeTable(t); err != nil || t.state == store.Stopped || cp.awaitsReconnect(t) {
+	if err := cp.reviewer.observeTable(t); err != nil {
 		return err
+	}
+	if t.state == store.Stopped || cp.partitionCache.awaitsReconnect(t) {
+		return nil
 	}
 	c := &tableCopy{table: t, shape: t.detail.Shape, from: t.seen.Name, ahead: map[string]int{}, allAhead: 1, needed: 1}
 	if t.state == store.Waiting {
@@ -169,64 +150,32 @@ func (cp *copier) newCopy(t *table) error {
 	if c.order, err = chunks.LoadKeyOrder(cp.ctx, cp.control, c.shape.OID, c.shape.Columns, c.shape.Key); err != nil {
 		return err
 	}
-	cp.current = c
+	cp.tables.copying = c
 	if t.state == store.Following { // no starting message is needed: all changes of t are already being stored
 		cp.beginQueuedCopy()
 	}
-	if cp.current != nil {
+	if cp.tables.copying != nil {
 		cp.rewindKeyless()
 	}
 	return nil
 }
 
 func (cp *copier) beginCopy(reason string) {
-	t := cp.current.table
-	cp.tables.reshape(t, cp.current.shape)
+	t := cp.tables.copying.table
+	cp.tables.reshape(t, cp.tables.copying.shape)
 	t.state, t.detail.Start = store.Copying, t.writer.Next()
 	t.describe(func(d *store.Table) { d.Reason, d.Request, d.Copied, d.Estimated = reason, t.Request, 0, t.seen.Rows })
 }
 
-func (cp *copier) endCopy() {
-	cp.dropChunk()
-	cp.current = nil
-	cp.tables.epoch++
-}
-
-// copyOf returns the copy in progress if it is copying t, and otherwise nil.
-func (cp *copier) copyOf(t *table) *tableCopy {
-	if cp.current != nil && cp.current.table == t {
-		return cp.current
-	}
-	return nil
-}
-
-// endCopyOf ends the copy of t, if it is in progress.
-func (cp *copier) endCopyOf(t *table) {
-	if cp.copyOf(t) != nil {
-		cp.endCopy()
-	}
-}
-
-// followRename updates the table name that the copy in progress queries, if it is copying t and t has been renamed.
-func (cp *copier) followRename(t *table) {
-	if c := cp.copyOf(t); c != nil {
-		if name := strings.TrimPrefix(c.from, "ONLY "); name != t.seen.Name {
-			cp.dropChunk()
-			c.from = strings.TrimSuffix(c.from, name) + t.seen.Name
-		}
-	}
-}
-
 // dropTruncated discards what the copy has read of its table, which has just been truncated.
 func (cp *copier) dropTruncated() {
-	cp.dropChunk()
+	cp.tables.copying.dropChunk()
 	cp.rewindKeyless()
 }
 
 // dropChunk stops the reader goroutine, and discards the rows that it has read but that are not stored yet. The next
 // reader will see all changes that are stored now.
-func (cp *copier) dropChunk() {
-	c := cp.current
+func (c *tableCopy) dropChunk() {
 	if c.rowBatches != nil {
 		c.cancel()
 	}
@@ -236,7 +185,7 @@ func (cp *copier) dropChunk() {
 
 func (cp *copier) startReader() {
 	cp.rewindKeyless()
-	c := cp.current
+	c := cp.tables.copying
 	ctx, cancel := context.WithCancel(cp.ctx)
 	c.rowBatches, c.cancel, c.changed = make(chan *chunks.RowBatch, 1), cancel, map[string]uint32{}
 	t, rowBatches := c.table, c.rowBatches
@@ -247,13 +196,17 @@ func (cp *copier) startReader() {
 	if t.state == store.Copying {
 		what.Layout, what.Within = t.layout, anyOf(t.detail.Partitions.Copying)
 	}
-	cp.background(func() error { return chunks.Read(ctx, cp.readerConfig, what, rowBatches) })
+	config := chunks.Config{
+		Dialer: cp.dialer, Connection: cp.Connection, Control: cp.control, RunCtx: cp.ctx, Slot: cp.slot,
+		ChunkBytes: cp.config.ChunkBytes, MaxRecordBytes: cp.MaxRecordBytes, Report: cp.Report, Go: cp.background,
+	}
+	cp.background(func() error { return chunks.Read(ctx, config, what, rowBatches) })
 }
 
 // noteChange records that the current transaction has changed the row with this key. A chunk that does not see the
 // transaction then cannot overwrite the change.
 func (cp *copier) noteChange(key []byte) {
-	c, xid := cp.current, cp.tx.xid
+	c, xid := cp.tables.copying, cp.tx.xid
 	if c.rowBatches == nil || c.snapshot.Sees(xid) {
 		return
 	}
@@ -263,7 +216,7 @@ func (cp *copier) noteChange(key []byte) {
 		c.changedBytes += len(key) + trackedOverhead
 	}
 	if c.changedBytes > trackedBytes {
-		cp.dropChunk()
+		c.dropChunk()
 	}
 }
 
@@ -291,32 +244,32 @@ func copyHeaders() log.Headers {
 
 // storeRowBatch handles a row batch from the reader goroutine. Usually it writes the rows to the table's topic.
 func (cp *copier) storeRowBatch(p *chunks.RowBatch) error {
-	c, t := cp.current, cp.current.table
+	c, t := cp.tables.copying, cp.tables.copying.table
 	switch {
 	case p.Problem != "":
 		from := c.from
-		if err := cp.observeTable(t); err != nil {
+		if err := cp.reviewer.observeTable(t); err != nil {
 			return err
 		}
 		if c.from != from { // the table has been renamed, and the next reader uses the new name
-			return cp.progress.save()
+			return cp.verifier.save()
 		}
-		if cp.current == c && t.isPartlyCopied() {
+		if cp.tables.copying == c && t.isPartlyCopied() {
 			cp.tables.recopy(t, partitionsChanged)
-		} else if cp.current == c { // the catalogs do not explain the problem
+		} else if cp.tables.copying == c { // the catalogs do not explain the problem
 			cp.tables.stop(t, p.Problem)
 		}
-		return cp.progress.save()
+		return cp.verifier.save()
 	case t.state == store.Waiting: // the copy has not begun: the reader has only waited for writers
-		cp.dropChunk()
+		c.dropChunk()
 		return cp.emitForCopy()
 	case c.shape.isKeyless():
 		return cp.storeKeyless(p)
 	case p.First:
 		if err := cp.noteCopiedPartitions(t, p.Partitions); err != nil {
 			return err
-		} else if cp.current != c {
-			return cp.progress.save()
+		} else if cp.tables.copying != c {
+			return cp.verifier.save()
 		}
 		c.snapshot, c.changedBytes, c.urgent = p.Snapshot, 0, false
 		maps.DeleteFunc(c.changed, func(_ string, xid uint32) bool { return c.snapshot.Sees(xid) })
@@ -334,44 +287,44 @@ func (cp *copier) storeRowBatch(p *chunks.RowBatch) error {
 	t.describe(func(d *store.Table) { d.Copied += int64(p.Len()) })
 	p.Release()
 	if t.detail.Read {
-		cp.dropChunk()
+		c.dropChunk()
 		c.allAhead, c.needed = c.emitted+1, c.emitted+1
 	}
 	defer func() { c.lastRowBatch = time.Now() }() // time spent storing is not the reader's delay
-	return cp.progress.save()
+	return cp.verifier.save()
 }
 
 // emitForCopy writes the logical message that begins or ends the copy. It first reads the table's definition again, and
 // writes nothing if that cancels the copy.
 func (cp *copier) emitForCopy() error {
-	c := cp.current
-	if err := cp.observeTable(c.table); err != nil {
+	c := cp.tables.copying
+	if err := cp.reviewer.observeTable(c.table); err != nil {
 		return err
 	}
-	if cp.current == c {
+	if cp.tables.copying == c {
 		c.emitted++
 		c.awaited = rand.Text()
 		if _, err := cp.emit(c.awaited); err != nil {
 			return err
 		}
 	}
-	return cp.progress.save()
+	return cp.verifier.save()
 }
 
 // messageArrived begins or ends the copy if the copy is waiting for the logical message m. The new state is stored when
 // the Commit message of m's transaction arrives.
 func (cp *copier) messageArrived(m *pglogrepl.LogicalDecodingMessage) error {
-	if c := cp.current; c == nil || c.awaited == "" || m.Prefix != cp.slot || string(m.Content) != c.awaited {
+	if c := cp.tables.copying; c == nil || c.awaited == "" || m.Prefix != cp.slot || string(m.Content) != c.awaited {
 		return nil
 	}
-	c, t := cp.current, cp.current.table
+	c, t := cp.tables.copying, cp.tables.copying.table
 	c.awaited, c.arrived = "", c.emitted
 	if t.state == store.Waiting && cp.lacksInserts(t) {
 		return cp.addInserts()
 	}
 	if t.state == store.Waiting {
 		cp.beginCopy(t.writer.Table().Reason)
-		cp.reviewVersions(t)
+		cp.tables.reviewVersions(t)
 		return cp.examiner.loadBounds(t, t.seen)
 	}
 	if c.needed > c.arrived { // rows were read after m was written, so another message is needed
@@ -386,7 +339,7 @@ func (cp *copier) messageArrived(m *pglogrepl.LogicalDecodingMessage) error {
 	if ok, err := cp.finishKeyless(); !ok {
 		return err
 	}
-	cp.endCopy()
+	cp.tables.endCopy()
 	d := t.detail
 	t.state = store.Following
 	t.detail = detail{Shape: d.Shape, Truncated: d.Truncated, Horizon: d.Horizon, Partitions: d.Partitions, Enums: d.Enums}
@@ -395,6 +348,6 @@ func (cp *copier) messageArrived(m *pglogrepl.LogicalDecodingMessage) error {
 		t.keepIdentity(t.seen)
 	}
 	t.describe(nil)
-	cp.logger.Info("a table has been copied", "table", t.Name, "rows", t.writer.Table().Copied)
+	cp.Logger.Info("a table has been copied", "table", t.Name, "rows", t.writer.Table().Copied)
 	return nil
 }

@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgerror"
-	"leat/connectors/sources/postgres/pgsession"
 	"leat/log"
 )
 
@@ -43,15 +41,7 @@ func (p *partitions) note(oid uint32, m firstChange) {
 
 // examiner queries an altered table to find out which of its partitions may have other rows than the table's topic.
 type examiner struct {
-	examinerEnv
-}
-
-// examinerEnv holds the dependencies of the type examiner. They are set in wiring.go.
-type examinerEnv struct {
-	ctx     context.Context
-	control *pgsession.Control
-	logger  *slog.Logger
-
+	*session
 	progress *progress
 }
 
@@ -223,7 +213,7 @@ func (ex *examiner) probe(sql string, visit func(row [][]byte)) (ok bool, err er
 		return results.Close()
 	})
 	if pgerror.IsStatementError(err) || pgerror.SQLState(err) == canceled {
-		ex.logger.Info("a table cannot be examined", "error", err)
+		ex.Logger.Info("a table cannot be examined", "error", err)
 		return false, nil
 	} else if err != nil {
 		return false, fmt.Errorf("examine a table that has been altered: %w", err)

@@ -60,7 +60,7 @@ func (rw *rowWriter) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 		}
 	}
 	if adds {
-		rw.addRow(t, rw.headers(store.OpInsert), s.row)
+		rw.tables.addRow(t, rw.headers(store.OpInsert), s.row)
 	}
 	return nil
 }
@@ -68,7 +68,7 @@ func (rw *rowWriter) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 // removeRow removes one row with the digest d. It returns false if the topic has no such row.
 func (rw *rowWriter) removeRow(t *table, d store.Digest) (ok bool, err error) {
 	if t.state == store.Copying {
-		return true, rw.copier.current.keyless.removed.Append(d)
+		return true, rw.tables.copying.keyless.removed.Append(d)
 	}
 	if ok, err = t.writer.Remove(rw.headers(store.OpDelete), d, rw.progress.position); !ok && err == nil {
 		rw.tables.dropChange(t, oldRowUnknown)
@@ -77,9 +77,9 @@ func (rw *rowWriter) removeRow(t *table, d store.Digest) (ok bool, err error) {
 }
 
 // addRow writes a row of a table without a key. If the row is too large, it stops the table and returns false.
-func (rw *rowWriter) addRow(t *table, headers log.Headers, row []byte) bool {
-	if size := store.MaxGeneratedKey + len(row); size > rw.maxRecordBytes {
-		rw.tables.stop(t, rowTooLarge(row, size, rw.maxRecordBytes))
+func (ts *tableSet) addRow(t *table, headers log.Headers, row []byte) bool {
+	if size := store.MaxGeneratedKey + len(row); size > ts.MaxRecordBytes {
+		ts.stop(t, rowTooLarge(row, size, ts.MaxRecordBytes))
 		return false
 	}
 	t.writer.Add(headers, row)

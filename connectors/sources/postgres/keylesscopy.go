@@ -24,7 +24,7 @@ const skippedPerCheck = 1 << 16
 
 // skipForCopy reports whether the stream has to skip the current transaction, because the copy's snapshot includes it.
 func (cp *copier) skipForCopy() (skip bool, err error) {
-	k, xid := &cp.current.keyless, cp.tx.xid
+	k, xid := &cp.tables.copying.keyless, cp.tx.xid
 	if k.snapshot.Valid() {
 		return k.snapshot.Sees(xid), nil
 	}
@@ -44,11 +44,11 @@ func (cp *copier) skipForCopy() (skip bool, err error) {
 // rewindKeyless restarts the current copy at the first row, if its table has no key. The rows stored so far are deleted
 // at the end of the copy, together with the rows from before the copy.
 func (cp *copier) rewindKeyless() {
-	c, t := cp.current, cp.current.table
+	c, t := cp.tables.copying, cp.tables.copying.table
 	if t.state != store.Copying || !c.shape.isKeyless() {
 		return
 	}
-	cp.dropChunk()
+	c.dropChunk()
 	c.keyless, c.awaited = keylessCopy{}, ""
 	t.detail.Start, t.detail.Read = t.writer.Next(), false
 	t.describe(func(d *store.Table) { d.Copied = 0 })
@@ -56,7 +56,7 @@ func (cp *copier) rewindKeyless() {
 
 // storeKeyless handles a row batch from the reader goroutine for a table without a key.
 func (cp *copier) storeKeyless(p *chunks.RowBatch) error {
-	c, t, k := cp.current, cp.current.table, &cp.current.keyless
+	c, t, k := cp.tables.copying, cp.tables.copying.table, &cp.tables.copying.keyless
 	switch {
 	case p.Skipped != nil:
 		// Block the stream until the reader has its snapshot, so that no further transactions are skipped.
@@ -68,30 +68,30 @@ func (cp *copier) storeKeyless(p *chunks.RowBatch) error {
 			return nil
 		}
 	case p.Rewind:
-		cp.dropChunk()
+		c.dropChunk()
 		return nil
 	case p.First:
-		*k = keylessCopy{snapshot: p.Snapshot, removed: cp.writer.NewDigestList()}
+		*k = keylessCopy{snapshot: p.Snapshot, removed: cp.Writer.NewDigestList()}
 	}
 	headers := copyHeaders()
 	for _, row := range p.Records() {
-		if !cp.addRow(t, headers, row) {
-			return cp.progress.save()
+		if !cp.tables.addRow(t, headers, row) {
+			return cp.verifier.save()
 		}
 	}
 	t.detail.Read = p.Last
 	t.describe(func(d *store.Table) { d.Copied += int64(p.Len()) })
 	p.Release()
 	if t.detail.Read {
-		cp.dropChunk()
+		c.dropChunk()
 	}
-	return cp.progress.save()
+	return cp.verifier.save()
 }
 
 // finishKeyless applies the deletions that the stream has delivered during the current copy. The records from before
 // the copy must have been deleted already. It reports whether the copy can end.
 func (cp *copier) finishKeyless() (ok bool, err error) {
-	t, removed := cp.current.table, cp.current.keyless.removed
+	t, removed := cp.tables.copying.table, cp.tables.copying.keyless.removed
 	if removed == nil {
 		return true, nil
 	}

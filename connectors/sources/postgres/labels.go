@@ -18,7 +18,7 @@ func (rw *rowWriter) checkLabels(t *table) error {
 		return nil
 	}
 	if !t.seen.Snapshot.Sees(rw.tx.xid) {
-		if err := rw.observeTable(t); err != nil || !t.storesAll() || rw.knowsLabels(t) {
+		if err := rw.reviewer.observeTable(t); err != nil || !t.storesAll() || rw.knowsLabels(t) {
 			return err
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
@@ -48,22 +47,10 @@ type drop struct {
 // migrator handles the column changes that need no new copy of the table. It detects them, and switches the table to
 // the new columns (steps 1 and 2 above).
 type migrator struct {
-	migratorEnv
-}
-
-// migratorEnv holds the dependencies of the type migrator. They are set in wiring.go.
-type migratorEnv struct {
-	ctx           context.Context
-	control       *pgsession.Control
-	observer      *catalog.Observer
-	neverMigrates bool
-	tx            *transaction
-
+	*session
+	tx       *transaction
 	progress *progress
 	tables   *tableSet
-
-	emit          func(content string) (lsn, error)
-	queueBackfill func(*table)
 }
 
 // trackColumns is called after t's definition has been read from the catalogs. If its columns have changed, it begins
@@ -82,7 +69,7 @@ func (mg *migrator) trackColumns(t *table) error {
 	case !ok:
 		mg.tables.recopy(t, columnsChanged)
 	case t.isChangingColumns():
-		mg.queueBackfill(t)
+		mg.tables.queueBackfill(t)
 	}
 	return err
 }
@@ -99,7 +86,7 @@ func (mg *migrator) canMigrate(t *table) (ok bool, err error) {
 	switch {
 	case m == nil && same && s.MaxNumber == seen.MaxNumber:
 		return true, nil
-	case s.MaxNumber == 0 || s.Versions == nil || mg.neverMigrates:
+	case s.MaxNumber == 0 || s.Versions == nil || mg.config.neverMigrates:
 		return same, nil
 	case !slices.Equal(s.keyIn(seen.Columns), seen.Key) || !s.keepsKeys(seen.Columns):
 		return false, nil
@@ -335,6 +322,13 @@ func (mg *migrator) migrateTo(t *table, rel *relation) bool {
 		mg.takeColumns(t, columns, 0)
 	}
 	return ok
+}
+
+// endMigrations ends each migration for which all changes with the old columns have arrived.
+func (mg *migrator) endMigrations() {
+	for _, t := range mg.tables.changing {
+		mg.endMigration(t)
+	}
 }
 
 // endMigration switches t to the final columns of its migration, once the replication stream has reached

@@ -17,12 +17,12 @@ func (t *table) isChangingColumns() bool { return t.migration != nil || t.detail
 // isPartlyCopied reports whether a copy of only some partitions of t is in progress.
 func (t *table) isPartlyCopied() bool { return len(t.detail.Partitions.Copying) > 0 }
 
-// beginQueuedCopy begins cp.current for a table that is in the state Following. It copies only the queued partitions,
-// unless the user has requested a full copy or their bounds are unusable.
+// beginQueuedCopy begins the current copy for a table that is in the state Following. It copies only the queued
+// partitions, unless the user has requested a full copy or their bounds are unusable.
 func (cp *copier) beginQueuedCopy() {
-	t := cp.current.table
+	t := cp.tables.copying.table
 	if !t.isRequested() && t.isChangingColumns() { // the last observation has started a migration
-		cp.endCopy()
+		cp.tables.endCopy()
 		return
 	}
 	p := &t.detail.Partitions
@@ -68,7 +68,7 @@ func (cp *copier) noteCopiedPartitions(t *table, oids []uint32) error {
 	if !slices.ContainsFunc(oids, isNew) {
 		return nil
 	}
-	if err := cp.observeTable(t); err != nil || t.state != store.Copying {
+	if err := cp.reviewer.observeTable(t); err != nil || t.state != store.Copying {
 		return err
 	}
 	for _, oid := range oids {
@@ -78,6 +78,6 @@ func (cp *copier) noteCopiedPartitions(t *table, oids []uint32) error {
 		}
 	}
 	t.describe(nil)
-	cp.reviewVersions(t)
+	cp.tables.reviewVersions(t)
 	return nil
 }

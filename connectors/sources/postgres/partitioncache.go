@@ -23,7 +23,10 @@ type partitionSets map[uint32]map[uint32]introspect.File
 // partitionCache detects when Postgres 14 streams changes based on outdated partition membership, and then makes the
 // source reconnect.
 type partitionCache struct {
-	partitionCacheEnv
+	*session
+	progress *progress
+	tables   *tableSet
+
 	// valid has the partitions for which Postgres's cache is known to be correct. It is kept across reconnects.
 	valid partitionSets
 	stale bool
@@ -33,21 +36,11 @@ type partitionCache struct {
 	passed partitionSets
 }
 
-// partitionCacheEnv holds the dependencies of the type partitionCache. They are set in wiring.go.
-type partitionCacheEnv struct {
-	serverVersion int
-
-	progress *progress
-	tables   *tableSet
-
-	emit func(content string) (lsn, error)
-}
-
 // reviewAttachments marks the cache as stale if partitions of t have been attached or removed. Creating a partition is
 // harmless.
 func (c *partitionCache) reviewAttachments(t *table) {
 	o := t.seen
-	if c.serverVersion >= attachVersion || !o.Partitioned {
+	if c.control.Version >= attachVersion || !o.Partitioned {
 		return
 	}
 	was, known := c.valid[o.OID]
@@ -70,7 +63,7 @@ func (c *partitionCache) reviewAttachments(t *table) {
 // is no longer one of its partitions. part is the Relation message of that former partition, or nil.
 func (c *partitionCache) reviewPartitionOf(t *table, root, part *relation) {
 	_, belongs := t.seen.Versions.Files[root.partition]
-	if c.serverVersion >= attachVersion || root.partition == 0 || belongs {
+	if c.control.Version >= attachVersion || root.partition == 0 || belongs {
 		return
 	}
 	c.stale = true

@@ -1,12 +1,10 @@
 package postgres
 
 import (
-	"context"
 	"fmt"
-	"time"
+	"sync/atomic"
 
 	"leat/connectors/sources/postgres/catalog"
-	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
 )
 
@@ -20,20 +18,10 @@ type sample struct {
 // poller has the background loops that query the database at intervals. They send their results to the main loop,
 // run.follow.
 type poller struct {
-	pollerEnv
-}
+	*session
 
-// pollerEnv holds the dependencies of the type poller. They are set in wiring.go.
-type pollerEnv struct {
-	ctx          context.Context
-	control      *pgsession.Control
-	observer     *catalog.Observer
-	slot         string
-	tick         time.Duration
-	pollInterval time.Duration
-
-	needsPolls func() bool
-	every      func(interval time.Duration, work func() error) error
+	// needsPolls is true while some table has a problem or is insert-only. The main goroutine sets it.
+	needsPolls atomic.Bool
 }
 
 // sampleClock sends the database's time and WAL position at each tick. These samples let the cut's timestamp and the
@@ -41,7 +29,7 @@ type pollerEnv struct {
 func (po *poller) sampleClock(samples chan<- sample) error {
 	const pageBytes = 8192
 	var last sample
-	return po.every(po.tick, func() error {
+	return po.every(po.config.Tick, func() error {
 		rows, err := po.control.Query(po.ctx,
 			`SELECT floor(extract(epoch FROM statement_timestamp()) * 1000), pg_current_wal_flush_lsn()`)
 		if err != nil {
@@ -70,12 +58,12 @@ const rolesSQL = `SELECT string_agg(concat(oid, rolsuper, rolbypassrls), ' ' ORD
 // rejected.
 func (po *poller) poll(observations chan<- catalog.Observation) error {
 	roles, polls := "", 0
-	return po.every(po.pollInterval, func() error {
+	return po.every(po.config.Poll, func() error {
 		rows, err := po.control.Query(po.ctx, rolesSQL)
 		if err != nil {
 			return fmt.Errorf("read the roles of the user: %w", err)
 		}
-		if polls++; rows[0][0] == roles && polls < pollsPerObservation && !po.needsPolls() {
+		if polls++; rows[0][0] == roles && polls < pollsPerObservation && !po.needsPolls.Load() {
 			return nil
 		}
 		roles, polls = rows[0][0], 0
@@ -90,7 +78,7 @@ func (po *poller) poll(observations chan<- catalog.Observation) error {
 // watchCurrency sends an observation whenever the decimal places of money change. That can happen without any change in
 // the catalogs.
 func (po *poller) watchCurrency(observations chan<- catalog.Observation) error {
-	return po.every(po.pollInterval, func() error {
+	return po.every(po.config.Poll, func() error {
 		if !po.observer.RefreshCurrency(po.ctx) {
 			return nil
 		}

@@ -1,8 +1,7 @@
 // Package postgres is the kind of source that follows Postgres by logical replication.
 //
-// A run is one session of a source, from connecting until an error or a reconnect. It applies the replication stream,
-// copies tables, and decides when the cut may move. The type run lists its components, and wiring.go connects them. The
-// subpackages talk to the database.
+// A run of a source lasts from connecting until an error or a reconnect. It applies the replication stream, copies
+// tables, and decides when the cut may move. newRun lists its parts. The subpackages talk to the database.
 package postgres
 
 import (

@@ -26,21 +26,13 @@ type relation struct {
 
 // matcher finds the table for each relation in the stream, and checks that the relation has the expected columns.
 type matcher struct {
-	matcherEnv
+	tx             *transaction
+	tables         *tableSet
+	partitionCache *partitionCache
+	migrator       *migrator
+	reviewer       *reviewer
+
 	relations map[uint32]*relation // by OID
-}
-
-// matcherEnv holds the dependencies of the type matcher. They are set in wiring.go.
-type matcherEnv struct {
-	tx *transaction
-
-	tables *tableSet
-
-	observeTable      func(*table) error
-	reviewVersions    func(*table)
-	reviewPartitionOf func(t *table, root, part *relation)
-	awaitAlteration   func(t *table, rel *relation) error
-	migrateTo         func(t *table, rel *relation) bool
 }
 
 func (ma *matcher) describeRelation(m *pglogrepl.RelationMessage) {
@@ -79,20 +71,20 @@ func (ma *matcher) match(rel *relation) (*table, error) {
 		return nil, nil
 	}
 	if t.state == store.Stopped || t.state == store.Waiting && t.writer.Next() == 0 {
-		ma.reviewPartitionOf(t, rel, ma.relations[rel.partition])
+		ma.partitionCache.reviewPartitionOf(t, rel, ma.relations[rel.partition])
 		return nil, nil
 	}
 	// A Relation message does not show every alteration, such as a rewrite that keeps the columns. So read the
 	// catalogs.
 	if rel.epoch == 0 && !t.seen.Snapshot.Sees(ma.tx.xid) {
-		if err := ma.awaitAlteration(t, rel); err != nil {
+		if err := ma.migrator.awaitAlteration(t, rel); err != nil {
 			return nil, err
 		}
-		if err := ma.observeTable(t); err != nil || t.state == store.Stopped {
+		if err := ma.reviewer.observeTable(t); err != nil || t.state == store.Stopped {
 			return nil, err
 		}
 	}
-	ma.reviewPartitionOf(t, rel, ma.relations[rel.partition])
+	ma.partitionCache.reviewPartitionOf(t, rel, ma.relations[rel.partition])
 	if !ma.hideOmitted(rel, t) {
 		return nil, nil
 	}
@@ -101,7 +93,7 @@ func (ma *matcher) match(rel *relation) (*table, error) {
 		switch {
 		case rel.RelationID != s.OID:
 			ma.tables.recopy(t, replaced)
-		case rel.epoch == 0 && !ma.migrateTo(t, rel) || !rel.fits(t.detail.Shape):
+		case rel.epoch == 0 && !ma.migrator.migrateTo(t, rel) || !rel.fits(t.detail.Shape):
 			ma.tables.recopy(t, columnsChanged)
 		case rel.epoch == 0 && !ma.hadKey(rel, t.detail.Shape):
 			ma.tables.recopy(t, keyReplaced)
@@ -199,5 +191,5 @@ func (ma *matcher) noteFirstChange(t *table, oid uint32) {
 	m.DescribedTwice = x.descriptions[oid] > 1
 	parts.note(oid, m)
 	t.describe(nil)
-	ma.reviewVersions(t)
+	ma.tables.reviewVersions(t)
 }

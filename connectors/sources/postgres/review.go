@@ -1,8 +1,6 @@
 package postgres
 
 import (
-	"context"
-	"log/slog"
 	"slices"
 
 	"leat/connectors/sources/cdc"
@@ -14,24 +12,13 @@ import (
 // reviewer compares the table definitions in the catalogs with the stored ones. For each difference, it decides whether
 // the table needs a copy or a migration, or has to stop.
 type reviewer struct {
-	reviewerEnv
-}
-
-// reviewerEnv holds the dependencies of the type reviewer. They are set in wiring.go.
-type reviewerEnv struct {
-	ctx      context.Context
-	observer *catalog.Observer
-	logger   *slog.Logger
-
-	progress *progress
-	tables   *tableSet
-	examiner *examiner
-	copier   *copier
-
-	restartWithNewSlot func(reason string) error
-	suspect            func(*table)
-	reviewAttachments  func(*table)
-	trackColumns       func(*table) error
+	*session
+	progress       *progress
+	tables         *tableSet
+	slotKeeper     *slotKeeper
+	examiner       *examiner
+	partitionCache *partitionCache
+	migrator       *migrator
 }
 
 // observeTable reads the definition of t from the catalogs now, and acts on any change.
@@ -48,16 +35,16 @@ func (rv *reviewer) observeTable(t *table) error {
 // has already passed it.
 func (rv *reviewer) review(seen catalog.Observation) error {
 	if seen.Publications.OID != rv.progress.position.Origin.Publication || seen.Publications.InsertsDropped {
-		return rv.restartWithNewSlot("the publication has been dropped")
+		return rv.slotKeeper.restartWithNewSlot("the publication has been dropped")
 	}
 	for _, o := range seen.Tables {
 		if t := rv.tables.all[o.Index]; o.Serial > t.seen.Serial {
 			t.seen = o
-			rv.reviewAttachments(t)
+			rv.partitionCache.reviewAttachments(t)
 			rv.reviewName(t)
 			rv.reviewMoney(t)
 			rv.reviewKeyless(t)
-			if err := rv.trackColumns(t); err != nil {
+			if err := rv.migrator.trackColumns(t); err != nil {
 				return err
 			}
 			rv.reviewTable(t)
@@ -81,15 +68,15 @@ func (rv *reviewer) reviewTable(t *table) {
 	case t.detail.NeedsRequest:
 	case problem != "":
 		if t.state != store.Stopped || t.writer.Table().Reason != problem {
-			rv.logger.Warn("a table has stopped", "table", t.Name, "reason", problem)
+			rv.Logger.Warn("a table has stopped", "table", t.Name, "reason", problem)
 			rv.tables.removeFromCut(t, store.Stopped, problem, false)
 		}
 	case t.state == store.Stopped:
 		rv.tables.recopy(t, "the table had stopped, and can be followed again")
 	case t.state == store.Waiting: // its copy must begin with the latest definition
-		c := rv.copier.copyOf(t)
+		c := rv.tables.copyOf(t)
 		if c != nil && (c.shape.difference(now) != "" || !c.shape.Versions.Equal(*now.Versions)) {
-			rv.copier.endCopyOf(t)
+			rv.tables.endCopyOf(t)
 		}
 	default:
 		reason := t.detail.Shape.difference(now)
@@ -108,7 +95,7 @@ func (rv *reviewer) reviewTable(t *table) {
 			s.Columns = now.Columns
 			t.describe(nil)
 		}
-		rv.reviewVersions(t)
+		rv.tables.reviewVersions(t)
 	}
 	if t.detail.Truncated != 0 && t.suspicion == nil && t.seen.Snapshot.Sees(t.detail.Truncated) {
 		t.detail.Truncated = 0
@@ -133,40 +120,17 @@ func versionsDifference(was, now introspect.Versions) string {
 	return ""
 }
 
-// reviewVersions checks whether the catalog row versions of t differ from the stored ones. Such a difference may be
-// harmless, so it only records a suspicion, which is examined later.
-func (rv *reviewer) reviewVersions(t *table) {
-	if t.suspicion != nil {
-		return
-	}
-	d := &t.detail
-	changed := !d.Shape.Versions.Equal(t.seen.Versions)
-	for _, m := range d.Partitions.FirstChanges {
-		changed = changed || t.seen.Snapshot.Sees(m.Xid)
-	}
-	if changed {
-		rv.suspect(t)
-		return
-	}
-	// An older Horizon stays valid. To save writes, store the new one only when the topic has doubled in length.
-	d.Horizon = t.seen.Horizon
-	if t.keepIdentity(t.seen) || t.writer.Next() > 2*t.horizonEnd {
-		t.horizonEnd = t.writer.Next()
-		t.describe(nil)
-	}
-}
-
 // reviewName stores the ID and the name under which t was last observed. A copy in progress continues under the new
 // name.
 func (rv *reviewer) reviewName(t *table) {
 	now, stored := t.seen.Trace, t.writer.Table()
 	if now != (cdc.Trace{Name: stored.Name, ID: stored.ID, Renamed: stored.Renamed}) {
 		if now.Renamed != "" && now.Renamed != stored.Renamed {
-			rv.logger.Info("a table has been renamed, and is still followed", "table", t.Name, "name", now.Renamed)
+			rv.Logger.Info("a table has been renamed, and is still followed", "table", t.Name, "name", now.Renamed)
 		}
 		t.describe(func(d *store.Table) { d.ID, d.Renamed = now.ID, now.Renamed })
 	}
-	rv.copier.followRename(t)
+	rv.tables.followRename(t)
 }
 
 // currencyChanged is a reason for a copy.
@@ -175,7 +139,7 @@ const currencyChanged = "the stored amounts of money have other decimal places t
 // reviewMoney queues a copy of t if its money values are stored with other decimal places than the database now uses.
 func (rv *reviewer) reviewMoney(t *table) {
 	stored := t.detail.Shape.Columns
-	if c := rv.copier.copyOf(t); c != nil && t.state == store.Waiting {
+	if c := rv.tables.copyOf(t); c != nil && t.state == store.Waiting {
 		stored = c.shape.Columns
 	} else if t.state == store.Waiting || t.state == store.Stopped {
 		return

@@ -15,21 +15,15 @@ import (
 
 // rowWriter converts the inserts, updates and deletes of the stream to records.
 type rowWriter struct {
-	rowWriterEnv
-	scratch scratch
-}
-
-// rowWriterEnv holds the dependencies of the type rowWriter. They are set in wiring.go.
-type rowWriterEnv struct {
-	maxRecordBytes int
-	tx             *transaction
-
+	*session
+	tx       *transaction
 	progress *progress
 	tables   *tableSet
+	reviewer *reviewer
 	copier   *copier
+	matcher  *matcher
 
-	tableFor     func(oid uint32) (*table, error)
-	observeTable func(*table) error
+	scratch scratch
 }
 
 // scratch has the buffers that are reused for each change.
@@ -46,7 +40,7 @@ type scratch struct {
 // changeRow applies an insert, update or delete.
 func (rw *rowWriter) changeRow(kind pglogrepl.MessageType, message []byte) error {
 	s := &rw.scratch
-	t, err := rw.tableFor(replication.RelationID(message))
+	t, err := rw.matcher.tableFor(replication.RelationID(message))
 	if t == nil {
 		return err
 	}
@@ -122,10 +116,10 @@ func (rw *rowWriter) buildRow(t *table, moved bool) (ok bool, err error) {
 	}
 	s.row = t.layout.AppendRow(s.row[:0], s.after.Texts, converted)
 	size := len(s.key) + len(s.row)
-	if size > rw.maxRecordBytes && t.state != store.Waiting {
-		rw.tables.stop(t, pgtext.TooLarge(s.key, size, rw.maxRecordBytes))
+	if size > rw.MaxRecordBytes && t.state != store.Waiting {
+		rw.tables.stop(t, pgtext.TooLarge(s.key, size, rw.MaxRecordBytes))
 	}
-	return size <= rw.maxRecordBytes, nil
+	return size <= rw.MaxRecordBytes, nil
 }
 
 func (rw *rowWriter) put(t *table, operation string, key, row []byte) {

@@ -11,43 +11,72 @@ import (
 	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/chunks"
 	"leat/connectors/sources/postgres/pgerror"
-	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/publications"
 	"leat/connectors/sources/postgres/replication"
 	"leat/connectors/sources/postgres/slots"
 )
 
-// run is one session of a source, which replicates the database over one set of connections. Only its main goroutine
-// uses the Writer and the mutable state. Other goroutines receive the replication stream, confirm positions, poll the
-// database and read chunks. They deliver their results through channels.
+// run replicates the database over one set of connections. Only its main goroutine uses the Writer and the mutable
+// state. Other goroutines receive the replication stream, confirm positions, poll the database and read chunks. They
+// deliver their results through channels.
 type run struct {
-	cdc.Run
-	config Config
-	slot   string
+	*session
+	progress   *progress
+	tables     *tableSet
+	poller     *poller
+	slotKeeper *slotKeeper
+	reviewer   *reviewer
+	verifier   *verifier
+	backfiller *backfiller
+	copier     *copier
+	applier    *applier
+}
 
-	control      *pgsession.Control
-	stream       *replication.Stream
-	observer     *catalog.Observer
-	publications *publications.Set
+// newRun creates the parts of a run. A part points only to parts that are created before it, so calls between them
+// form no cycle. State that an earlier part has to change belongs in progress or tableSet. partitions becomes
+// partitionCache.valid.
+func newRun(s *session, watch *catalog.Watch, partitions partitionSets) *run {
+	tx := &transaction{}
+	progress := &progress{session: s}
+	tables := &tableSet{session: s, epoch: 1}
+	poller := &poller{session: s}
+	slotKeeper := &slotKeeper{session: s, progress: progress, tables: tables}
 
-	tx transaction
+	// These parts act on changes of the catalogs, and decide when the cut moves.
+	examiner := &examiner{session: s, progress: progress}
+	cache := &partitionCache{session: s, progress: progress, tables: tables, valid: partitions}
+	migrator := &migrator{session: s, tx: tx, progress: progress, tables: tables}
+	suspicions := &suspicions{session: s, progress: progress, tables: tables, examiner: examiner, partitionCache: cache}
+	reviewer := &reviewer{
+		session: s, progress: progress, tables: tables, slotKeeper: slotKeeper, examiner: examiner, partitionCache: cache,
+		migrator: migrator,
+	}
+	verifier := &verifier{
+		session: s, tx: tx, progress: progress, tables: tables, poller: poller, partitionCache: cache, migrator: migrator,
+		suspicions: suspicions, reviewer: reviewer, watch: watch, results: make(chan checkResult, 1),
+	}
 
-	tasks          tasks
-	progress       progress
-	tables         tableSet
-	slotKeeper     slotKeeper
-	applier        applier
-	matcher        matcher
-	rows           rowWriter
-	verifier       verifier
-	reviewer       reviewer
-	suspicions     suspicions
-	examiner       examiner
-	partitionCache partitionCache
-	migrator       migrator
-	backfiller     backfiller
-	copier         copier
-	poller         poller
+	// These parts write records.
+	backfiller := &backfiller{session: s, progress: progress, tables: tables, migrator: migrator, verifier: verifier}
+	copier := &copier{
+		session: s, tx: tx, progress: progress, tables: tables, examiner: examiner, partitionCache: cache,
+		reviewer: reviewer, verifier: verifier,
+	}
+	matcher := &matcher{
+		tx: tx, tables: tables, partitionCache: cache, migrator: migrator, reviewer: reviewer,
+		relations: map[uint32]*relation{},
+	}
+	rows := &rowWriter{
+		session: s, tx: tx, progress: progress, tables: tables, reviewer: reviewer, copier: copier, matcher: matcher,
+	}
+	applier := &applier{
+		session: s, tx: tx, progress: progress, slotKeeper: slotKeeper, verifier: verifier, copier: copier,
+		matcher: matcher, rows: rows,
+	}
+	return &run{
+		session: s, progress: progress, tables: tables, poller: poller, slotKeeper: slotKeeper, reviewer: reviewer,
+		verifier: verifier, backfiller: backfiller, copier: copier, applier: applier,
+	}
 }
 
 // Run implements cdc.Database.
@@ -62,32 +91,35 @@ func (k *Kind) Run(ctx context.Context, given cdc.Run) error {
 
 // run opens the connections, and follows the database until there is an error.
 func (k *Kind) run(ctx context.Context, given cdc.Run, partitions partitionSets) (err error) {
-	r := &run{Run: given, config: k.config, slot: slots.Name(given.Source)}
-	r.tasks.ctx, r.tasks.fail = context.WithCancelCause(ctx)
-	defer r.tasks.fail(nil)
+	s := &session{Run: given, config: k.config, slot: slots.Name(given.Source), dialer: k.dialer}
+	s.ctx, s.fail = context.WithCancelCause(ctx)
+	defer s.fail(nil)
 	defer func() { err = pgerror.Advise(err) }()
-	defer context.AfterFunc(r.Writer.Context(), func() { r.tasks.fail(context.Cause(r.Writer.Context())) })()
-	if r.stream, err = replication.Open(r.tasks.ctx, k.dialer, r.Connection); err != nil {
+	defer context.AfterFunc(s.Writer.Context(), func() { s.fail(context.Cause(s.Writer.Context())) })()
+	if s.stream, err = replication.Open(s.ctx, k.dialer, s.Connection); err != nil {
 		return err
 	}
-	defer r.stream.Close()
-	if r.control, err = k.dialer.OpenControl(r.tasks.ctx, r.Connection); err != nil {
+	defer s.stream.Close()
+	if s.control, err = k.dialer.OpenControl(s.ctx, s.Connection); err != nil {
 		return err
 	}
-	defer r.control.Close()
-	if r.verifier.watch, err = catalog.OpenWatch(r.tasks.ctx, k.dialer, r.Connection, r.control); err != nil {
+	defer s.control.Close()
+	watch, err := catalog.OpenWatch(s.ctx, k.dialer, s.Connection, s.control)
+	if err != nil {
 		return err
 	}
-	defer r.verifier.watch.Close()
-	defer r.tasks.running.Wait()
-	defer r.tasks.fail(nil) // in case of a panic
+	defer watch.Close()
+	defer s.running.Wait()
+	defer s.fail(nil) // in case of a panic
 
-	r.connectParts(k.dialer, partitions)
+	s.publications = publications.New(s.control, s.Source, s.slot, s.Logger)
+	s.observer = catalog.NewObserver(k.dialer, s.control, s.Source, s.publications)
+	r := newRun(s, watch, partitions)
 	if err = r.prepare(); err == nil {
 		err = r.follow()
 	}
-	r.tasks.fail(err)
-	return r.finalError(context.Cause(r.tasks.ctx))
+	r.fail(err)
+	return r.finalError(context.Cause(r.ctx))
 }
 
 // finalError returns the error to report for a run that has ended with cause. If the slot can never be read past some
@@ -142,7 +174,7 @@ func (r *run) prepare() (err error) {
 // preparePublications finds or creates the publications, and stores the OID of a new main one.
 func (r *run) preparePublications() error {
 	known := r.progress.position.publication(r.slot)
-	oid, err := r.publications.Prepare(r.tasks.ctx, known)
+	oid, err := r.publications.Prepare(r.ctx, known)
 	if err != nil {
 		return err
 	}
@@ -153,20 +185,20 @@ func (r *run) preparePublications() error {
 		}
 	}
 	needed := slices.ContainsFunc(r.tables.all, func(t *table) bool { return t.InsertOnly })
-	return r.publications.PrepareInserts(r.tasks.ctx, needed)
+	return r.publications.PrepareInserts(r.ctx, needed)
 }
 
 // startStream starts at the last stored transaction, if the slot still has it. Receiving that transaction again proves
 // that the history is the same. Nothing else would reveal a restore from a disk snapshot, which keeps the system
 // identifier, the timeline and the slot.
 func (r *run) startStream() error {
-	ctx, cancel := context.WithTimeout(r.tasks.ctx, r.config.Timeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.config.Timeout)
 	defer cancel()
 	last := r.progress.position.Last.LSN
 	if err := r.stream.Start(ctx, r.slot, r.streamed(), last); err != nil {
 		return err
 	}
-	s, err := slots.Read(r.tasks.ctx, r.control, r.slot) // the stream holds the slot, so its position is stable
+	s, err := slots.Read(r.ctx, r.control, r.slot) // the stream holds the slot, so its position is stable
 	if err != nil {
 		return err
 	}
@@ -174,10 +206,10 @@ func (r *run) startStream() error {
 		return r.slotKeeper.restartWithNewSlot(slotAhead)
 	}
 	r.progress.resuming, r.progress.expectsLast = true, s.Confirmed <= last
-	r.tasks.background(func() error { return r.stream.Receive(r.tasks.ctx) })
-	r.tasks.background(func() error { return r.stream.Confirm(r.tasks.ctx, r.config.Tick, r.config.Timeout, r.storedLSN) })
+	r.background(func() error { return r.stream.Receive(r.ctx) })
+	r.background(func() error { return r.stream.Confirm(r.ctx, r.config.Tick, r.config.Timeout, r.storedLSN) })
 	r.Report("")
-	return r.progress.reach(s.Confirmed)
+	return r.applier.reach(s.Confirmed)
 }
 
 // storedLSN returns the position that the Writer has stored last, if there is one. Any goroutine may call it.
@@ -189,9 +221,9 @@ func (r *run) storedLSN() (lsn, bool) {
 // follow is the main loop. It handles the results of the other goroutines until there is an error.
 func (r *run) follow() (err error) {
 	samples, observations := make(chan sample), make(chan catalog.Observation)
-	r.tasks.background(func() error { return r.poller.sampleClock(samples) })
-	r.tasks.background(func() error { return r.poller.poll(observations) })
-	r.tasks.background(func() error { return r.poller.watchCurrency(observations) })
+	r.background(func() error { return r.poller.sampleClock(samples) })
+	r.background(func() error { return r.poller.poll(observations) })
+	r.background(func() error { return r.poller.watchCurrency(observations) })
 	for err == nil {
 		if err := r.copier.scheduleCopy(); err != nil {
 			return err
@@ -199,7 +231,7 @@ func (r *run) follow() (err error) {
 		var rowBatches <-chan *chunks.RowBatch
 		var urgentTimeout <-chan time.Time
 		received := r.stream.Batches()
-		if c := r.copier.current; c != nil {
+		if c := r.tables.copying; c != nil {
 			rowBatches = c.rowBatches
 			if c.urgent {
 				received, urgentTimeout = nil, time.After(time.Until(c.lastRowBatch.Add(urgentWait)))
@@ -214,7 +246,7 @@ func (r *run) follow() (err error) {
 		case result := <-r.verifier.results:
 			err = r.verifier.finishCheck(result)
 		case <-urgentTimeout:
-			r.copier.current.urgent = false
+			r.tables.copying.urgent = false
 		case batch := <-received:
 			err = r.applier.applyBatch(batch)
 			r.stream.Recycle(batch)
@@ -226,10 +258,10 @@ func (r *run) follow() (err error) {
 			err = r.verifier.noteSample(s)
 		case seen := <-observations:
 			if err = r.reviewer.review(seen); err == nil {
-				err = r.progress.save()
+				err = r.verifier.save()
 			}
-		case <-r.tasks.ctx.Done():
-			return context.Cause(r.tasks.ctx)
+		case <-r.ctx.Done():
+			return context.Cause(r.ctx)
 		}
 	}
 	return err

@@ -3,45 +3,25 @@ package postgres
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"strconv"
 	"time"
 
 	"leat/connectors/sources/postgres/pgerror"
-	"leat/connectors/sources/postgres/pgsession"
-	"leat/connectors/sources/postgres/publications"
-	"leat/connectors/sources/postgres/replication"
 	"leat/connectors/sources/postgres/slots"
 	"leat/queries/source/store"
 )
 
 // slotKeeper checks that the slot can resume streaming at the stored position, and replaces the slot if it cannot.
 type slotKeeper struct {
-	slotKeeperEnv
-}
-
-// slotKeeperEnv holds the dependencies of the type slotKeeper. They are set in wiring.go.
-type slotKeeperEnv struct {
-	ctx          context.Context
-	control      *pgsession.Control
-	stream       *replication.Stream
-	publications *publications.Set
-	slot         string
-	logger       *slog.Logger
-	tick         time.Duration
-	timeout      time.Duration
-
+	*session
 	progress *progress
 	tables   *tableSet
-
-	report     func(waiting string)
-	background func(work func() error)
 }
 
 // prepareSlot checks that the slot can resume streaming at the stored position. If it cannot, prepareSlot creates a new
 // slot, and all tables are copied again.
 func (sk *slotKeeper) prepareSlot(publication uint32) error {
-	ctx, cancel := context.WithTimeout(sk.ctx, sk.timeout)
+	ctx, cancel := context.WithTimeout(sk.ctx, sk.config.Timeout)
 	defer cancel()
 	system, err := sk.stream.IdentifySystem(ctx)
 	if err != nil {
@@ -85,7 +65,7 @@ func (sk *slotKeeper) noteSwitchover(now *origin) {
 		return
 	}
 	sk.progress.position.Switchover = slots.Switchover{TimeMs: time.Now().UnixMilli(), LSN: sk.progress.position.LSN}
-	sk.logger.Warn("the database has a new primary; drop the slot on the old one, or it retains WAL there",
+	sk.Logger.Warn("the database has a new primary; drop the slot on the old one, or it retains WAL there",
 		"slot", sk.slot)
 }
 
@@ -134,7 +114,7 @@ const slotAhead = "the slot is ahead of the stored changes, so it has been used 
 
 // abandonSlot durably resets the position, so that the source creates a new slot, and queues all tables for a new copy.
 func (sk *slotKeeper) abandonSlot(reason string) error {
-	sk.logger.Warn("the source needs a new slot and a new copy", "reason", reason)
+	sk.Logger.Warn("the source needs a new slot and a new copy", "reason", reason)
 	for _, t := range sk.tables.all {
 		if t.state != store.Stopped {
 			t.detail.Truncated = 0
@@ -177,9 +157,9 @@ func (sk *slotKeeper) createSlot(at *origin) error {
 			}
 			sk.progress.position = position{Origin: at, LSN: start, Switchover: sk.progress.position.Switchover}
 			return nil
-		case <-time.After(sk.tick):
+		case <-time.After(sk.config.Tick):
 			const blockers = `unnest(pg_blocking_pids($1::int))`
-			if err := sk.control.ReportBlockers(sk.ctx, sk.report, "to create its slot", blockers, process); err != nil {
+			if err := sk.control.ReportBlockers(sk.ctx, sk.Report, "to create its slot", blockers, process); err != nil {
 				return err
 			}
 		}

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"log/slog"
 	"maps"
 	"slices"
 
@@ -22,55 +21,63 @@ type suspicion struct {
 	comparison *comparison // rows to compare once the stream has passed a second message; may be nil
 }
 
-// suspicions tracks the tables whose catalog changes may require a copy, and decides each case once the replication
-// stream has caught up with the change.
-type suspicions struct {
-	suspicionsEnv
-	suspects []*table // the tables whose field suspicion is set
+// reviewVersions checks whether the catalog row versions of t differ from the stored ones. Such a difference may be
+// harmless, so it only records a suspicion, which is examined later.
+func (ts *tableSet) reviewVersions(t *table) {
+	if t.suspicion != nil {
+		return
+	}
+	d := &t.detail
+	changed := !d.Shape.Versions.Equal(t.seen.Versions)
+	for _, m := range d.Partitions.FirstChanges {
+		changed = changed || t.seen.Snapshot.Sees(m.Xid)
+	}
+	if changed {
+		t.suspicion = &suspicion{seen: t.seen}
+		ts.suspects = append(ts.suspects, t)
+		return
+	}
+	// An older Horizon stays valid. To save writes, store the new one only when the topic has doubled in length.
+	d.Horizon = t.seen.Horizon
+	if t.keepIdentity(t.seen) || t.writer.Next() > 2*t.horizonEnd {
+		t.horizonEnd = t.writer.Next()
+		t.describe(nil)
+	}
 }
 
-// suspicionsEnv holds the dependencies of the type suspicions. They are set in wiring.go.
-type suspicionsEnv struct {
-	logger *slog.Logger
+func (ts *tableSet) hasSuspects() bool { return len(ts.suspects) > 0 }
 
-	progress *progress
-	tables   *tableSet
-	examiner *examiner
-
-	fail           func(error)
-	emit           func(content string) (lsn, error)
-	reviewVersions func(*table)
-	needsReconnect func() bool
-}
-
-func (su *suspicions) suspect(t *table) {
-	t.suspicion = &suspicion{seen: t.seen}
-	su.suspects = append(su.suspects, t)
-}
-
-func (su *suspicions) hasSuspects() bool { return len(su.suspects) > 0 }
-
-func (su *suspicions) clearSuspicion(t *table) {
+func (ts *tableSet) clearSuspicion(t *table) {
 	t.suspicion = nil
-	su.suspects = slices.DeleteFunc(su.suspects, func(other *table) bool { return other == t })
+	ts.suspects = slices.DeleteFunc(ts.suspects, func(other *table) bool { return other == t })
+}
+
+// suspicions decides for each table in tableSet.suspects whether it needs a copy, once the replication stream has
+// caught up with its catalog change.
+type suspicions struct {
+	*session
+	progress       *progress
+	tables         *tableSet
+	examiner       *examiner
+	partitionCache *partitionCache
 }
 
 // resolveSuspicions settles each suspicion whose logical message has arrived, and writes a message for the suspicions
 // that have none yet. It is called between two transactions. An error ends the run and leaves the suspicion in place.
 func (su *suspicions) resolveSuspicions() {
-	if len(su.suspects) == 0 || su.needsReconnect() {
+	if !su.tables.hasSuspects() || su.partitionCache.needsReconnect() {
 		return
 	}
 	var (
 		until lsn
 		err   error
 	)
-	for _, t := range slices.Clone(su.suspects) {
+	for _, t := range slices.Clone(su.tables.suspects) {
 		if s := t.suspicion; err == nil && s.until != 0 && su.progress.reached >= s.until {
 			err = su.settle(t)
 		}
 	}
-	for _, t := range su.suspects {
+	for _, t := range su.tables.suspects {
 		if s := t.suspicion; err == nil && s.until == 0 {
 			if until == 0 {
 				until, err = su.emit("")
@@ -114,8 +121,8 @@ func (su *suspicions) settle(t *table) (err error) {
 	if err := su.examiner.loadBounds(t, s.seen); err != nil {
 		return err
 	}
-	su.clearSuspicion(t)
-	su.reviewVersions(t) // the catalogs may have changed again meanwhile
+	su.tables.clearSuspicion(t)
+	su.tables.reviewVersions(t) // the catalogs may have changed again meanwhile
 	return nil
 }
 
@@ -144,7 +151,7 @@ func (su *suspicions) queueCopy(t *table, bounds []string) {
 	if len(bounds) == 0 {
 		return
 	}
-	su.logger.Info("some partitions will be copied", "table", t.Name, "bounds", len(bounds))
+	su.Logger.Info("some partitions will be copied", "table", t.Name, "bounds", len(bounds))
 	p := &t.detail.Partitions
 	p.Queued = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Queued, bounds))))
 	t.detail.Shape.Identity = introspect.Identity{} // makes a node of release 0.4 copy the whole table

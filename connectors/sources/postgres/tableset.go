@@ -1,29 +1,27 @@
 package postgres
 
 import (
-	"log/slog"
+	"slices"
+	"strings"
 
 	"leat/connectors/sources/cdc"
 	"leat/internal/howto"
 	"leat/queries/source/store"
 )
 
-// tableSet has the tables of a run, and takes them out of the cut when they need a copy or have to stop.
+// tableSet has the tables of a run and the work that is pending for them. It takes a table out of the cut when the
+// table needs a copy or has to stop, and then cancels its copy and its suspicion.
 type tableSet struct {
-	tableSetEnv
+	*session
+
 	all []*table // in the order of the spec
 	// epoch is a generation counter, unrelated to a job's epoch. It is incremented whenever a table changes its state
 	// or its columns, which invalidates every cached relation.table.
 	epoch uint64
-}
 
-// tableSetEnv holds the dependencies of the type tableSet. They are set in wiring.go.
-type tableSetEnv struct {
-	logger *slog.Logger
-	source string
-
-	clearSuspicion func(*table)
-	endCopyOf      func(*table)
+	copying  *tableCopy // the copy in progress, or nil
+	suspects []*table   // the tables whose field suspicion is set
+	changing []*table   // queue of the tables with a migration or a backfill; some may be done
 }
 
 // loadTables reads the stored states of the tables. If the user has requested a copy of a table that is not in the
@@ -52,14 +50,14 @@ func (ts *tableSet) reshape(t *table, s shape) {
 
 // recopy takes a table out of the cut until a new copy has ended.
 func (ts *tableSet) recopy(t *table, reason string) {
-	ts.logger.Info("a table will be copied again", "table", t.Name, "reason", reason)
+	ts.Logger.Info("a table will be copied again", "table", t.Name, "reason", reason)
 	ts.removeFromCut(t, store.Waiting, reason, false)
 }
 
 // stop takes a table out of the cut and ignores its changes, until the user requests a copy.
 func (ts *tableSet) stop(t *table, reason string) {
-	reason += "; then run " + howto.CopyTable.For(ts.source, t.Topic)
-	ts.logger.Warn("a table has stopped", "table", t.Name, "reason", reason)
+	reason += "; then run " + howto.CopyTable.For(ts.Source.Name, t.Topic)
+	ts.Logger.Warn("a table has stopped", "table", t.Name, "reason", reason)
 	ts.removeFromCut(t, store.Stopped, reason, true)
 }
 
@@ -78,5 +76,43 @@ func (ts *tableSet) removeFromCut(t *table, state store.State, reason string, ne
 func (ts *tableSet) dropChange(t *table, reason string) {
 	if t.state != store.Waiting {
 		ts.recopy(t, reason)
+	}
+}
+
+// copyOf returns the copy in progress if it is copying t, and otherwise nil.
+func (ts *tableSet) copyOf(t *table) *tableCopy {
+	if ts.copying != nil && ts.copying.table == t {
+		return ts.copying
+	}
+	return nil
+}
+
+func (ts *tableSet) endCopy() {
+	ts.copying.dropChunk()
+	ts.copying = nil
+	ts.epoch++
+}
+
+// endCopyOf ends the copy of t, if it is in progress.
+func (ts *tableSet) endCopyOf(t *table) {
+	if ts.copyOf(t) != nil {
+		ts.endCopy()
+	}
+}
+
+// followRename updates the table name that the copy in progress queries, if it is copying t and t has been renamed.
+func (ts *tableSet) followRename(t *table) {
+	if c := ts.copyOf(t); c != nil {
+		if name := strings.TrimPrefix(c.from, "ONLY "); name != t.seen.Name {
+			c.dropChunk()
+			c.from = strings.TrimSuffix(c.from, name) + t.seen.Name
+		}
+	}
+}
+
+// queueBackfill adds t to ts.changing, unless it is already there.
+func (ts *tableSet) queueBackfill(t *table) {
+	if !slices.Contains(ts.changing, t) {
+		ts.changing = append(ts.changing, t)
 	}
 }

@@ -31,7 +31,7 @@ func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok
 	// A copied record may be newer than this change. That is harmless if the key stays the same, because later changes
 	// correct the result. If the key changes, the table is queried instead: later changes would not correct the new
 	// key, and the record may belong to another row that has since taken the old key.
-	case t.state == store.Copying && moved && rw.copier.current.mayBeAhead(key):
+	case t.state == store.Copying && moved && rw.tables.copying.mayBeAhead(key):
 		ok, err = rw.copier.readUnchanged(t, s)
 		return nil, ok, err
 	}
@@ -41,7 +41,7 @@ func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok
 	}
 	if t.state == store.Copying && (len(previous.Row) == 0 || previous.Offset < t.detail.Start) {
 		// The row has not been copied yet. Skip the change if a coming chunk is sure to include it.
-		if !moved && !t.detail.Read && !t.isPartlyCopied() && rw.copier.current.snapshot.Sees(rw.tx.xid) {
+		if !moved && !t.detail.Read && !t.isPartlyCopied() && rw.tables.copying.snapshot.Sees(rw.tx.xid) {
 			return nil, false, nil
 		}
 		ok, err = rw.copier.readUnchanged(t, s)
@@ -63,7 +63,7 @@ func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok
 // the change, so the copy ends only after the stream has caught up with this read. If the row is gone, a later change
 // deletes or moves it, and nothing has to be stored now.
 func (cp *copier) readUnchanged(t *table, s *scratch) (found bool, err error) {
-	c := cp.current
+	c := cp.tables.copying
 	c.urgent = c.rowBatches != nil
 	columns := make([]string, len(s.after.Unchanged))
 	for i, column := range s.after.Unchanged {
@@ -85,7 +85,7 @@ func (cp *copier) readUnchanged(t *table, s *scratch) (found bool, err error) {
 		}
 		if row := result.Rows[0]; pgsql.ParseSnapshot(string(row[0])).Sees(cp.tx.xid) {
 			if attempt > pgsession.ShortWaitAttempts {
-				cp.report("")
+				cp.Report("")
 			}
 			for i, column := range s.after.Unchanged {
 				s.after.Texts[column] = row[2+i]

@@ -1,15 +1,11 @@
 package postgres
 
 import (
-	"context"
-	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/pgsql"
-	"leat/connectors/sources/postgres/publications"
 	"leat/log/bus"
 	"leat/queries/source/store"
 )
@@ -42,7 +38,16 @@ const (
 // verifier decides when the cut advances. A cut goes through three stages. It is noted between two transactions,
 // proposed when a check of the catalogs starts, and approved once a check's snapshot sees all of its transactions.
 type verifier struct {
-	verifierEnv
+	*session
+	tx             *transaction
+	progress       *progress
+	tables         *tableSet
+	poller         *poller
+	partitionCache *partitionCache
+	migrator       *migrator
+	suspicions     *suspicions
+	reviewer       *reviewer
+
 	watch *catalog.Watch // while a check runs, only its goroutine may use watch
 	// reviewed is the newest snapshot in which the catalogs are known to be as the reviewer last saw them.
 	reviewed pgsql.Snapshot
@@ -66,27 +71,6 @@ type verifier struct {
 	altering []int // indexes of the tables whose types or publication are being altered
 	backlog  backlog
 	oids     []uint32 // buffer
-
-	needsPolls atomic.Bool // some table has a problem or is insert-only; the poller reads it
-}
-
-// verifierEnv holds the dependencies of the type verifier. They are set in wiring.go.
-type verifierEnv struct {
-	ctx          context.Context
-	observer     *catalog.Observer
-	publications *publications.Set
-	writer       *store.Writer
-	tx           *transaction
-
-	progress *progress
-	tables   *tableSet
-
-	report            func(waiting string)
-	background        func(work func() error)
-	review            func(seen catalog.Observation) error
-	hasSuspects       func() bool
-	resolveSuspicions func()
-	endMigrations     func()
 }
 
 // backlog identifies the transactions that committed before the run first read the catalogs. A partition that was
@@ -147,7 +131,7 @@ func (v *verifier) acceptSnapshot(result checkResult) {
 	}
 	if v.reported && len(v.awaited) == 0 {
 		v.reported = false
-		v.report("")
+		v.Report("")
 	}
 }
 
@@ -196,11 +180,34 @@ func (v *verifier) noteCommit(end lsn) {
 func (v *verifier) noteSample(s sample) error {
 	v.sample = &s
 	needsPolls := func(t *table) bool { return t.seen.Problem != "" || t.seen.InsertOnly }
-	v.needsPolls.Store(slices.ContainsFunc(v.tables.all, needsPolls))
+	v.poller.needsPolls.Store(slices.ContainsFunc(v.tables.all, needsPolls))
 	if v.outdated {
-		return v.progress.save()
+		return v.save()
 	}
 	return nil
+}
+
+// save tells the Writer to store the changes so far. It also advances the cut, if the topics are known to match a state
+// that the database has had.
+func (v *verifier) save() error {
+	if err := v.advance(); err != nil {
+		return err
+	}
+	return v.progress.mark()
+}
+
+// advance moves the position up to progress.reached, and offers it as the next cut. It does nothing inside a
+// transaction, or while resuming.
+func (v *verifier) advance() error {
+	pr := v.progress
+	if v.tx.open || pr.resuming {
+		return nil
+	}
+	pr.position.LSN = max(pr.position.LSN, pr.reached)
+	if err := v.offerCut(); err != nil {
+		return err
+	}
+	return v.partitionCache.reconnectIfStale()
 }
 
 // offerCut offers the current position as a cut, and must be called between two transactions. The cut takes effect with
@@ -210,12 +217,12 @@ func (v *verifier) noteSample(s sample) error {
 // is open, because each further catalog change would hold the cut for longer.
 func (v *verifier) offerCut() error {
 	v.noteCut()
-	if !v.outdated || v.hasSuspects() {
+	if !v.outdated || v.tables.hasSuspects() {
 		return nil
 	}
 	seen, state, err := v.observeAll()
 	if err == nil {
-		err = v.review(seen)
+		err = v.reviewer.review(seen)
 	}
 	if err != nil {
 		return err
@@ -230,10 +237,10 @@ func (v *verifier) noteCut() {
 		v.clockMs, v.verifiedSample = max(v.clockMs, v.verifiedSample.timeMs), nil
 		v.endBacklog()
 	}
-	v.endMigrations() // clients that wait for this cut expect it to have the new columns
-	v.resolveSuspicions()
-	if b := &v.backlog; !v.hasSuspects() && (!b.snapshot.Valid() || b.entered) {
-		v.writer.NoteCut(v.clockMs, uint64(v.committed))
+	v.migrator.endMigrations() // clients that wait for this cut expect it to have the new columns
+	v.suspicions.resolveSuspicions()
+	if b := &v.backlog; !v.tables.hasSuspects() && (!b.snapshot.Valid() || b.entered) {
+		v.Writer.NoteCut(v.clockMs, uint64(v.committed))
 		v.noted = true
 		v.approveCut()
 	}
@@ -247,13 +254,13 @@ func (v *verifier) approveCut() bool {
 	if !v.proposed || len(v.awaited) > 0 {
 		return false
 	}
-	v.writer.ApproveCut()
+	v.Writer.ApproveCut()
 	v.proposed = false
 	return true
 }
 
 func (v *verifier) proposeCut() {
-	v.writer.ProposeCut()
+	v.Writer.ProposeCut()
 	v.noted, v.proposed = false, true
 }
 
@@ -298,13 +305,13 @@ func (v *verifier) finishCheck(result checkResult) error {
 	}
 	v.outdated = result.Changed || !v.watch.Covers(v.oids, v.vacatedNames())
 	if v.outdated {
-		return v.progress.save()
+		return v.save()
 	}
 	v.acceptSnapshot(result)
 	interval, needsSave := checkInterval, v.approveCut() || result.sample != nil
 	if len(v.awaited) > 0 {
 		waited := time.Since(v.since)
-		interval, needsSave = min(waited/4, maxCheckInterval), needsSave || waited > storeDelay && v.writer.Unmarked() > 0
+		interval, needsSave = min(waited/4, maxCheckInterval), needsSave || waited > storeDelay && v.Writer.Unmarked() > 0
 		if waited > reportDelay && !v.reported {
 			v.reported = true
 			v.reportInvisible(v.awaited[0])
@@ -314,12 +321,7 @@ func (v *verifier) finishCheck(result checkResult) error {
 	if !needsSave {
 		return nil
 	}
-	return v.progress.save()
-}
-
-func (v *verifier) reportInvisible(xid uint32) {
-	v.report(fmt.Sprintf("the source waits for transaction %d, which is committed but not visible yet: "+
-		"Postgres is probably waiting for a synchronous standby", xid))
+	return v.save()
 }
 
 func (v *verifier) hasPassedSample() bool {

@@ -51,6 +51,7 @@ type Config struct {
 	ChunkBytes     int // target size of the rows that one COPY statement reads
 	MaxRecordBytes int // size limit for a record: its key and value together
 
+	// Report and Go are functions because they belong to the run, whose package imports this one.
 	Report func(waiting string)    // tells the user what the copy is waiting for; "" clears it
 	Go     func(work func() error) // runs work in a goroutine; an error from work stops the source
 }
