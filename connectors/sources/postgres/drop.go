@@ -23,10 +23,5 @@ func (k *Kind) Drop(ctx context.Context, s cdc.Source) error {
 
 // DropSQL implements cdc.Database.
 func (*Kind) DropSQL(s cdc.Source) string {
-	return dropSQL(s, slots.Name(s))
-}
-
-// dropSQL returns statements that drop a slot and the publications of its source, if they exist.
-func dropSQL(s cdc.Source, slot string) string {
-	return slots.DropSQL(slot) + " " + publications.DropSQL(s, slot)
+	return slots.CleanupSQL(s, slots.Name(s))
 }

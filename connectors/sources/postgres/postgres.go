@@ -59,7 +59,7 @@ func New(c Config) *Kind {
 	c.Timeout = cmp.Or(c.Timeout, time.Minute)
 	c.ChunkBytes, c.WarnWALBytes = cmp.Or(c.ChunkBytes, 16<<20), cmp.Or(c.WarnWALBytes, 1<<30)
 	dialer := &pgsession.Dialer{Lookup: c.Connect, Timeout: c.Timeout}
-	monitor := slots.Monitor{Dialer: dialer, WarnWALBytes: c.WarnWALBytes, CleanupSQL: dropSQL}
+	monitor := slots.Monitor{Dialer: dialer, WarnWALBytes: c.WarnWALBytes}
 	return &Kind{config: c, dialer: dialer, monitor: monitor}
 }
 

@@ -27,8 +27,6 @@ type Monitor struct {
 	Dialer *pgsession.Dialer
 	// WarnWALBytes is the amount of retained WAL at which Measure warns.
 	WarnWALBytes int64
-	// CleanupSQL returns statements that drop a slot of a source together with its publications.
-	CleanupSQL func(s cdc.Source, slot string) string
 }
 
 // Progress is what a source has stored about its slot.
@@ -73,7 +71,7 @@ func (m Monitor) Measure(ctx context.Context, s cdc.Source, p Progress) (h sourc
 		case name != "" && !active:
 			h.Warnings = append(h.Warnings, fmt.Sprintf("the unused slot %s retains %s of WAL. It belongs to this source "+
 				"in another cluster, from before or after a restore. If that cluster is gone, run: %s",
-				name, usertext.Size(retained), m.CleanupSQL(s, name)))
+				name, usertext.Size(retained), CleanupSQL(s, name)))
 		}
 	}
 	if h.Slot == "" && p.Slot == Name(s) {

@@ -15,6 +15,7 @@ import (
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 )
 
 // BaseName returns the prefix of a source's slot name. It is the same in the original Leat cluster and in clusters
@@ -109,4 +110,9 @@ func Drop(ctx context.Context, c *pgsession.Control, name string) error {
 func DropSQL(name string) string {
 	return "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = " +
 		pgsql.QuoteText(name) + ";"
+}
+
+// CleanupSQL returns statements that drop a slot and the publications of its source, if they exist.
+func CleanupSQL(s cdc.Source, slot string) string {
+	return DropSQL(slot) + " " + publications.DropSQL(s, slot)
 }
