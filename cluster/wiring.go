@@ -50,7 +50,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.buffers = shards.NewBuffers(c.Memory, n.shards, n.raftLog)
 	n.intake = followeradmission.New(n.peers, unwritten, n.buffers, c.Memory, n.obstacles)
 	n.admitter = admission.New(n.peers, n.shards, n.disk, c.Memory, c.Logger)
-	direct, forwarding := routing.NewRouters(n.shards, n.peers, n.admitter, n.Freezes, n.Clock.Now)
+	direct, forwarding := routing.NewRouters(n.shards, n.peers, n.admitter, n.Freezes, n.Clock)
 
 	n.control = &control.Controller{View: controlView{n}, Raft: raftGroups{n}, Obstacles: n.obstacles, Logger: c.Logger}
 	n.Leaders = &Leaders{config: c, shards: n.shards, peers: n.peers, life: n.life, control: n.control}

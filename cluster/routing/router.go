@@ -8,12 +8,12 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"time"
 
 	"leat/cluster/admission"
 	"leat/cluster/batch"
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/logtime"
 	"leat/cluster/members"
 	"leat/cluster/proposal"
 	"leat/cluster/shards"
@@ -30,7 +30,7 @@ type Router struct {
 	peers    *members.Peers
 	admitter *admission.Admitter
 	freezes  *arrival.Freezes
-	clock    func() time.Time
+	clock    *logtime.NodeClock
 	// tickets tracks the forwarded commands that are in flight. It maps Ticket.Number to a func() bool that reports
 	// whether the leader should still execute the command.
 	tickets  *sync.Map
@@ -38,10 +38,10 @@ type Router struct {
 }
 
 // NewRouters returns the two routers of a node. They differ in how they handle a shard whose leader is another node.
-// The direct router fails with NotLeader, while the forwarding router sends the command to the leader. The clock
-// function returns the wall-clock time.
+// The direct router fails with NotLeader, while the forwarding router sends the command to the leader.
 func NewRouters(
-	set *shards.Set, peers *members.Peers, admitter *admission.Admitter, freezes *arrival.Freezes, clock func() time.Time,
+	set *shards.Set, peers *members.Peers, admitter *admission.Admitter, freezes *arrival.Freezes,
+	clock *logtime.NodeClock,
 ) (direct, forwarding *Router) {
 	r := Router{shards: set, peers: peers, admitter: admitter, freezes: freezes, clock: clock, tickets: new(sync.Map)}
 	direct = new(r)

@@ -110,7 +110,7 @@ func (r *Router) IsWanted(number uint64) bool {
 // checkTicket returns an error if a forwarded command arrived late and its sender does not confirm it. Clock skew or a
 // slow network can make a valid command look late, but that only costs one more round trip.
 func (r *Router) checkTicket(ctx context.Context, t Ticket) error {
-	if t.Sender == 0 || r.clock().Sub(time.UnixMilli(t.SentMs)).Abs() < lateAfter {
+	if t.Sender == 0 || r.clock.Now().Sub(time.UnixMilli(t.SentMs)).Abs() < lateAfter {
 		return nil
 	}
 	// The sender's confirmation can itself be delayed, and so be outdated. In that case, ask again. After maxCalls slow

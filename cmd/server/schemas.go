@@ -11,18 +11,17 @@ import (
 
 // schemaFormats finds the format for a spec, with the registered schemas that the spec may use.
 type schemaFormats struct {
-	all          *formats.Library
-	isTranslated func(topic string) bool
+	all  *formats.Library
+	node *runningNode // its manager of sources may be created later
 }
 
-// newSchemaFormats may be called before the manager of sources exists.
 func (e *runningNode) newSchemaFormats(r *registry.Registry) *schemaFormats {
-	return &schemaFormats{e.schemas.Library(r), func(topic string) bool { return e.sources.IsTranslated(topic) }}
+	return &schemaFormats{e.schemas.Library(r), e}
 }
 
 // Source returns the format of a source's records.
 func (f *schemaFormats) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Format, error) {
-	if f.isTranslated(spec.Topic) {
+	if f.node.sources.IsTranslated(spec.Topic) {
 		return f.all.Within(spec.SchemasOf).TranslatedSource(ctx, spec)
 	}
 	return f.all.Within(spec.SchemasOf).Source(ctx, spec)
