@@ -1,8 +1,3 @@
-// Package cluster is a node of the replicated log. It wires the packages below it together (wiring.go), starts and
-// stops them, and has the services that clients and queries call: Topics, Consumers, Documents and Admin.
-//
-// A Node serves the metadata shard (the topic table, the query catalogue) and the data shards (records, group offsets,
-// idempotency keys, the queries' own logs and checkpoints).
 package cluster
 
 import (

@@ -1,14 +1,3 @@
-// Package transactions coordinates the transactions of producers, by a two-phase commit over the shards of their
-// partitions.
-//
-// Any node can coordinate any transactional ID, and several may do so at once. These invariants make that safe:
-//
-//  1. The status of an ID is a document that changes only by compare-and-swap. So a transaction has one outcome.
-//  2. A partition is added to the document before it hears of the transaction. So the outcome reaches every partition.
-//  3. The outcome is stored before a partition hears of it, and is replaced only after all of them have applied it.
-//  4. Commands carry the number of their transaction, so partitions can ignore those that are late or repeated.
-//  5. An unfinished transaction has a timer, and its documents do not expire. So some leader eventually ends it.
-//  6. A commit time is stored together with the outcome, and only after the partitions have been prepared for it.
 package transactions
 
 import (

@@ -1,5 +1,9 @@
 // Package cdc has what sources with change data capture need: it checks and discovers tables, gives each a topic with
 // a cut, and releases the replication slot. What is particular to one database system is behind the interface Database.
+//
+// All topics of a source are in one shard, so that one transaction can store their records, the position and the cut.
+// Package source stores the spec in the metadata shard, and runs the source on the leader of the topics' shard. That
+// leader stores a report, from which any node computes the status.
 package cdc
 
 import (

@@ -1,8 +1,3 @@
-// Package kafka is the kind of source that mirrors topics of an existing Kafka.
-//
-// The leader of each data shard copies the partitions of that shard (copier.go), so a shard that is down delays no
-// other one. It stores records and positions in one fenced transaction (writer.go). The leader of the source's own
-// shard does the periodic work: it follows partitions, settings and schemas, and measures the lag (upkeep.go).
 package kafka
 
 import (

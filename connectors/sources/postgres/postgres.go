@@ -1,7 +1,3 @@
-// Package postgres is the kind of source that follows Postgres by logical replication.
-//
-// A run of a source lasts from connecting until an error or a reconnect. It applies the replication stream, copies
-// tables, and decides when the cut may move. newRun lists its parts. The subpackages talk to the database.
 package postgres
 
 import (
