@@ -15,7 +15,6 @@ import (
 	"leat/log"
 	"leat/queries/adhoc/browse"
 	"leat/queries/engine/monitor"
-	"leat/queries/manage/authz"
 	"leat/queries/manage/preview"
 	"leat/queries/manage/status"
 	"leat/queries/output"
@@ -23,6 +22,7 @@ import (
 	"leat/queries/results/view"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/checkpoint"
 )
 

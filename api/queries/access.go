@@ -12,9 +12,9 @@ import (
 	"leat/api/transport"
 	"leat/codecs/registry"
 	"leat/internal/fault"
-	"leat/queries/manage/authz"
 	"leat/queries/sink"
 	"leat/queries/spec"
+	"leat/queries/stored/authz"
 )
 
 const maxQueryName = 128

@@ -2,8 +2,8 @@ package queries
 
 import (
 	"leat/api/access"
-	"leat/queries/manage/authz"
 	"leat/queries/manage/status"
+	"leat/queries/stored/authz"
 )
 
 // AudienceOf returns the audience for the grants of a token, or nil if they cover all queries.

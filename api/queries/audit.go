@@ -3,7 +3,7 @@ package queries
 import (
 	"leat/api/httperror"
 	"leat/api/transport"
-	"leat/queries/manage/authz"
+	"leat/queries/stored/authz"
 )
 
 // auditChanges returns a function that writes a change to the audit log with write, unless the change has certainly

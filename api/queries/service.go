@@ -8,7 +8,6 @@ import (
 	"leat/log"
 	"leat/queries/adhoc/browse"
 	"leat/queries/engine/monitor"
-	"leat/queries/manage/authz"
 	"leat/queries/manage/preview"
 	"leat/queries/manage/status"
 	"leat/queries/output"
@@ -17,6 +16,7 @@ import (
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
+	"leat/queries/stored/authz"
 )
 
 // Service has the methods for continuous queries. Every method is safe for concurrent use; errors are faults: NotFound

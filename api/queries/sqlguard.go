@@ -11,8 +11,8 @@ import (
 	"leat/api/schemas"
 	"leat/api/transport"
 	"leat/queries/adhoc/statements"
-	"leat/queries/manage/authz"
 	"leat/queries/sink"
+	"leat/queries/stored/authz"
 )
 
 // sqlGuard implements statements.Guard with the grants of a token. It is safe for concurrent use.

@@ -11,8 +11,8 @@ import (
 
 	"leat/codecs/registry"
 	"leat/internal/fault"
-	"leat/queries/manage/authz"
 	"leat/queries/spec/sqltable"
+	"leat/queries/stored/authz"
 )
 
 // Request asks that a cluster match some files.

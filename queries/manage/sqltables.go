@@ -6,12 +6,12 @@ import (
 	"slices"
 
 	"leat/log/bus"
-	"leat/queries/manage/authz"
 	"leat/queries/plan"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/sqlcatalog"
 )

@@ -9,7 +9,6 @@ import (
 
 	"leat/internal/memory"
 	"leat/log/bus"
-	"leat/queries/manage/authz"
 	"leat/queries/manage/change"
 	"leat/queries/manage/internal/cleanup"
 	"leat/queries/manage/internal/dependencies"
@@ -21,6 +20,7 @@ import (
 	"leat/queries/results/view"
 	"leat/queries/results/writers"
 	"leat/queries/spec"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/moments"
 	"leat/queries/stored/sqlcatalog"

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"leat/internal/fault"
-	"leat/queries/manage/authz"
 	"leat/queries/querytest"
+	"leat/queries/stored/authz"
 )
 
 // TestQueryWithAForeignName: a query that release 0.7 let take a name in another schema runs, with a warning.

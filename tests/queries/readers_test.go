@@ -14,10 +14,10 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/manage"
-	"leat/queries/manage/authz"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
+	"leat/queries/stored/authz"
 )
 
 // specCall is one of the calls of a Manager that take a spec.

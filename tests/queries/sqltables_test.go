@@ -16,7 +16,6 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/manage"
-	"leat/queries/manage/authz"
 	"leat/queries/manage/change"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fetchtest"
@@ -24,6 +23,7 @@ import (
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqltype"
+	"leat/queries/stored/authz"
 )
 
 // sqlSpec returns a spec with a statement and further fields.

@@ -5,11 +5,11 @@ import (
 	"context"
 
 	"leat/queries/manage"
-	"leat/queries/manage/authz"
 	"leat/queries/manage/status"
 	"leat/queries/sink"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/authz"
 )
 
 // Right is something that a client may do with a topic, a table or a namespace.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
-	"leat/queries/manage/authz"
+	"leat/queries/stored/authz"
 )
 
 func TestObjectsAndDependencies(t *testing.T) {

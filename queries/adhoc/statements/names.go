@@ -9,12 +9,12 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
-	"leat/queries/manage/authz"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/authz"
 )
 
 // locate returns an object with the full name of the existing table that it means. Tables that the client may neither

@@ -3,8 +3,8 @@ package statements
 import (
 	"testing"
 
-	"leat/queries/manage/authz"
 	"leat/queries/sql/settings"
+	"leat/queries/stored/authz"
 )
 
 // inPath returns a request of a session in the database "db" with a search_path.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"leat/internal/testenv"
-	"leat/queries/manage/authz"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/authz"
 )
 
 // versions returns the ID of the current version of each query, followed by that of its rebuild.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"leat/internal/fault"
-	"leat/queries/manage/authz"
+	"leat/queries/stored/authz"
 )
 
 // shopReader may read the names that begin with "shop.", and write to shop.visits.

@@ -13,13 +13,13 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/adhoc/internal/tablewrite"
-	"leat/queries/manage/authz"
 	"leat/queries/results/snapshot"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
+	"leat/queries/stored/authz"
 )
 
 // writer computes the records of a statement, and implements tablewrite.Statement. They are stored only when all rows

@@ -3,11 +3,11 @@ package change
 import (
 	"context"
 
-	"leat/queries/manage/authz"
 	"leat/queries/plan"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/sqlcatalog"
 )

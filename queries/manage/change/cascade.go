@@ -8,11 +8,11 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/manage/authz"
 	"leat/queries/plan"
 	"leat/queries/results/sweep"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 

@@ -11,11 +11,11 @@ import (
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/engine/monitor"
-	"leat/queries/manage/authz"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/sqlcatalog"
 )

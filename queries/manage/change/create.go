@@ -11,12 +11,12 @@ import (
 	"leat/internal/howto"
 	"leat/internal/usertext"
 	"leat/log/bus"
-	"leat/queries/manage/authz"
 	"leat/queries/plan"
 	"leat/queries/results/sweep"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 	"leat/queries/spec"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 

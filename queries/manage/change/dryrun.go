@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"leat/internal/fault"
-	"leat/queries/manage/authz"
 	"leat/queries/plan/sourcetable"
 	"leat/queries/plan/tablechange"
 	"leat/queries/source/store"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/authz"
 )
 
 // DryRun provides the extra operations that are needed to simulate changes. It wraps a Service that writes only to

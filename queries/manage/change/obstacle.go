@@ -7,10 +7,10 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
-	"leat/queries/manage/authz"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"leat/internal/fault"
-	"leat/queries/manage/authz"
 	"leat/queries/plan"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 

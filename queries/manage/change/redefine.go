@@ -8,11 +8,11 @@ import (
 
 	"leat/internal/usertext"
 	"leat/log/bus"
-	"leat/queries/manage/authz"
 	"leat/queries/manage/internal/dependencies"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 

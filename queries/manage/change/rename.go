@@ -7,8 +7,8 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/manage/authz"
 	"leat/queries/spec"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/queries/manage/authz"
 	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 

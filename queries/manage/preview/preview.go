@@ -16,7 +16,6 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/monitor"
-	"leat/queries/manage/authz"
 	"leat/queries/node/statebudget"
 	"leat/queries/node/supervisor"
 	"leat/queries/node/workload"
@@ -26,6 +25,7 @@ import (
 	"leat/queries/source/store"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
 )

@@ -10,7 +10,7 @@ import (
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/engine/monitor"
-	"leat/queries/manage/authz"
+	"leat/queries/stored/authz"
 )
 
 // Audience redacts responses for a client whose access token covers only some queries, topics and transactions. Its

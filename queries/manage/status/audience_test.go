@@ -9,7 +9,7 @@ import (
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/engine/monitor"
-	"leat/queries/manage/authz"
+	"leat/queries/stored/authz"
 )
 
 // shopAudience covers the prefix "shop.". Each query except "missing" reads the topic of its own name.

@@ -7,10 +7,10 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/manage"
-	"leat/queries/manage/authz"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/sqlcatalog"
 )

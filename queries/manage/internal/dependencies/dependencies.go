@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"leat/queries/manage/authz"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 
