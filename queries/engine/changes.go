@@ -1,10 +1,14 @@
 package engine
 
 import (
+	"context"
 	"time"
 
 	"leat/dataflow"
 	"leat/log/bus"
+	"leat/queries/engine/eventtime"
+	"leat/queries/engine/internal/cuts"
+	"leat/queries/engine/internal/epochoutput"
 	"leat/queries/plan"
 )
 
@@ -18,13 +22,17 @@ type withoutDead struct{ dataflow.Sink }
 
 func (withoutDead) Dead(*dataflow.Batch, int, string, string) {}
 
-// changes decides when the job emits the changed rows of tables and open windows.
+// changes decides when the job emits the changed rows of tables and open windows. Rows also change when now()
+// advances.
 type changes struct {
-	plan       *plan.Plan
-	clock      bus.Clock
-	consistent func() bool // reports whether the inputs are at consistent offsets
-	pending    bool        // the operators have consumed rows since the last emission
-	last       time.Time   // time at which changes were last emitted
+	plan    *plan.Plan
+	clock   bus.Clock
+	epoch   *epochoutput.Output
+	catchUp *cuts.CatchUp
+
+	now     eventtime.NowKeeper
+	pending bool      // the operators have consumed rows, or now() has made one due, since the last emission
+	last    time.Time // time at which changes were last emitted
 	// backoff is the minimum interval between emissions. If an emission has to read whole groups from disk, the backoff
 	// keeps it from taking more than half of the job's time.
 	backoff time.Duration
@@ -42,7 +50,7 @@ func (c *changes) noteEmitted(began time.Time, rescanned bool) {
 // held reports whether there may be changes that have not been emitted.
 func (c *changes) held() bool { return c.plan.Changes && c.pending }
 
-func (c *changes) due() bool { return c.held() && c.consistent() && c.left() <= 0 }
+func (c *changes) due() bool { return c.held() && c.catchUp.IsConsistent() && c.left() <= 0 }
 
 func (c *changes) left() time.Duration {
 	every := max(time.Duration(c.plan.ChangesEveryMs)*time.Millisecond, c.backoff)
@@ -54,8 +62,35 @@ func (c *changes) left() time.Duration {
 
 // timer returns a channel that fires when changes are due, or nil if there are none.
 func (c *changes) timer() <-chan time.Time {
-	if !c.held() || !c.consistent() {
+	if !c.held() || !c.catchUp.IsConsistent() {
 		return nil
 	}
 	return c.clock.After(max(0, c.left()))
+}
+
+// followNow advances now(). It is called before changes are emitted.
+func (c *changes) followNow(ctx context.Context) error {
+	due, err := c.now.Follow(ctx)
+	if due {
+		c.noteDueRow()
+	}
+	return err
+}
+
+// awaitNow is like followNow for a job that has nothing to read. It reports whether changes have become due.
+func (c *changes) awaitNow(ctx context.Context) (bool, error) {
+	due, err := c.now.Await(ctx)
+	if due {
+		c.noteDueRow()
+	}
+	return due && c.due(), err
+}
+
+// noteDueRow records that now() has reached the time of a pending row.
+func (c *changes) noteDueRow() { c.pending, c.epoch.Counted = true, true }
+
+// emitsEarly reports whether rows lead to results before the watermark has passed them. That is so if a join pairs rows
+// on arrival, or if the query emits changes and no operator buffers rows for the watermark.
+func (c *changes) emitsEarly() bool {
+	return c.plan.PairsOnArrival || c.plan.EmitsEarly() && c.epoch.Rows.Waiting == 0
 }

@@ -18,6 +18,7 @@ import (
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/moments"
 )
 
 // A job begins by claiming its query: it rewrites the checkpoint with itself as the owner and with the next generation.
@@ -33,24 +34,18 @@ import (
 // maxClaims is the maximum number of attempts that a job makes to claim its query.
 const maxClaims = 3
 
-// claimEnv is what a claimer needs from its job.
-type claimEnv struct {
-	plan       *plan.Plan
-	topics     bus.Topics
+// claimer claims the query of a job, and keeps what it learned about the sources during the claim.
+type claimer struct {
+	flow       *flow
 	store      *epochstore.Store
 	topicWatch *input.TopicWatch
 	eventTime  *eventtime.Tracker
+	finder     *moments.Finder
+	origin     json.RawMessage // what the plan was compiled from, see Config.Origin
+	skips      bool            // skip records that were deleted unread
+	once       bool            // the topics may drop records once they are read
+	transient  bool            // no job continues from this job's checkpoints
 
-	origin    json.RawMessage   // what the plan was compiled from, see Config.Origin
-	skips     bool              // skip records that were deleted unread
-	once      bool              // the topics may drop records once they are read
-	transient bool              // no job continues from this job's checkpoints
-	cutScope  func() cuts.Scope // returns which inputs follow cuts
-}
-
-// claimer claims the query of a job, and keeps what it learned about the sources during the claim.
-type claimer struct {
-	claimEnv
 	deletions []log.Offset // by reader: how far compaction has removed deletions; nil without tables
 	catchUp   cuts.CatchUp // the initial value of Job.catchUp
 	scope     cuts.Scope
@@ -71,13 +66,13 @@ func (c *claimer) run(ctx context.Context) error {
 }
 
 func (c *claimer) try(ctx context.Context) error {
-	found, err := c.store.Load(ctx, c.plan.Topics()...)
+	found, err := c.store.Load(ctx, c.flow.plan.Topics()...)
 	if err == nil && !found {
 		var now *checkpoint.NowProgress
 		if now, err = c.eventTime.FixedNow(ctx); err != nil {
 			return err
 		}
-		c.store.Saved, err = input.FirstCheckpoint(c.topics, c.plan, !c.transient)
+		c.store.Saved, err = input.FirstCheckpoint(c.flow.topics, c.flow.plan, !c.transient)
 		c.store.Saved.Now = now
 		c.eventTime.Guide(ctx, &c.store.Saved)
 	}
@@ -92,20 +87,20 @@ func (c *claimer) try(ctx context.Context) error {
 		return err
 	}
 	if c.skips {
-		if err := skipDeleted(&next, c.plan, c.topics); err != nil {
+		if err := skipDeleted(&next, c.flow.plan, c.flow.topics); err != nil {
 			return err
 		}
 	}
-	if c.deletions, err = input.PlanRereads(&next, c.plan, c.topics); err != nil {
+	if c.deletions, err = input.PlanRereads(&next, c.flow.plan, c.flow.topics); err != nil {
 		return err
 	}
 	if !c.once && (!found || readsAgain(&next)) {
-		for _, text := range c.plan.MissingBeginnings(c.topics, c.topics) {
+		for _, text := range c.flow.plan.MissingBeginnings(c.flow.topics, c.flow.topics) {
 			next.Warnings = withWarning(next.Warnings, text)
 		}
 	}
-	c.scope = c.cutScope()
-	if c.catchUp, err = cuts.BeginCatchUp(c.plan, c.topics, &next, c.scope); err != nil {
+	c.scope = c.currentScope()
+	if c.catchUp, err = cuts.BeginCatchUp(c.flow.plan, c.flow.topics, &next, c.scope); err != nil {
 		return err
 	}
 	if err := c.setRounds(&next); err != nil {
@@ -116,18 +111,27 @@ func (c *claimer) try(ctx context.Context) error {
 	return c.store.Commit(ctx, next, bus.Txn{})
 }
 
+// currentScope returns which inputs would follow cuts if the job began now. A run that stores nothing follows none: it
+// reads what it is given, and waits for nothing.
+func (c *claimer) currentScope() cuts.Scope {
+	if c.transient {
+		return cuts.Scope{}
+	}
+	return cuts.ScopeOf(c.flow.plan, c.finder, !c.flow.options.FixedEpochs)
+}
+
 // setRounds initializes the fields of next that describe rounds. If the query has not worked in rounds so far, its
 // existing results count as one complete round.
 func (c *claimer) setRounds(next *checkpoint.Checkpoint) error {
-	next.Inputs, next.WithoutSource = c.plan.Topics(), c.scope.Some && !c.plan.FollowsSource()
-	if !c.scope.Total || !c.plan.IsInStep() {
+	next.Inputs, next.WithoutSource = c.flow.plan.Topics(), c.scope.Some && !c.flow.plan.FollowsSource()
+	if !c.scope.Total || !c.flow.plan.IsInStep() {
 		next.Inputs, next.Moments = nil, nil
 	}
 	switch {
 	case !c.scope.Some:
 		next.Whole, next.WholeFrom = nil, 0
 	case next.Whole == nil:
-		results, err := c.topics.Partition(output.Results.Topic(c.store.ID), 0)
+		results, err := c.flow.topics.Partition(output.Results.Topic(c.store.ID), 0)
 		if err != nil {
 			return fmt.Errorf("look at the results: %w", err)
 		}
@@ -141,7 +145,7 @@ func (c *claimer) setRounds(next *checkpoint.Checkpoint) error {
 func (c *claimer) checkOrigin() error {
 	if d := c.store.Saved.Deferred; d != nil && !bytes.Equal(d.Origin, c.origin) {
 		return fault.New(fault.Unavailable, "not_ready", "the state of query %q from before its edit has not been saved yet",
-			c.plan.Name)
+			c.flow.plan.Name)
 	}
 	return nil
 }

@@ -1,15 +1,19 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"leat/log/bus"
 	"leat/queries/engine/activity"
+	"leat/queries/engine/eventtime"
 	"leat/queries/engine/internal/epochoutput"
 	"leat/queries/engine/internal/epochstore"
+	"leat/queries/engine/internal/input"
+	"leat/queries/engine/internal/schemawatch"
+	"leat/queries/engine/internal/state"
 	"leat/queries/output"
-	"leat/queries/stored/checkpoint"
 )
 
 // An epoch commit makes an epoch durable. The job continues with the next epochs while package epochstore writes it.
@@ -26,26 +30,6 @@ import (
 // lastCommitTime limits how long a stopping job tries to write the checkpoint of epochs whose commits it has skipped.
 const lastCommitTime = time.Second
 
-// commitEnv is what a committer needs from its job.
-type commitEnv struct {
-	store    *epochstore.Store
-	clock    bus.Clock
-	epoch    *epochoutput.Output
-	deferral *deferral
-	pace     *pacer
-
-	// The phases of an epoch commit, in order.
-	prepare      func(context.Context) ([]*checkpoint.IdleMarker, error) // returns the new idle markers; nil for none
-	checkInputs  func() error
-	seal         func(markers []*checkpoint.IdleMarker, completed bool) (checkpoint.Checkpoint, error)
-	snapshot     func(context.Context, *checkpoint.Checkpoint) (bus.Txn, error)
-	applyMarkers func()
-
-	isBehind func() bool                // reports whether more epochs will follow immediately
-	help     func(done <-chan struct{}) // may do other work until done is closed
-	report   func(activity.Phase)
-}
-
 // commitMode describes how a job's epochs are committed. It is set when the state is restored.
 type commitMode struct {
 	stateful  bool // an operator keeps state
@@ -55,44 +39,49 @@ type commitMode struct {
 
 // committer ends the epochs of a job. Only the goroutine of the job uses it.
 type committer struct {
-	commitEnv
-	mode commitMode
-	// skipped is the in-memory checkpoint of the last epoch if that epoch's commit was skipped, and otherwise nil. The
-	// checkpoint is never modified, because other goroutines read it.
-	skipped *checkpoint.Checkpoint
-}
+	flow          *flow
+	epoch         *epochoutput.Output
+	store         *epochstore.Store
+	state         *state.State
+	topicWatch    *input.TopicWatch
+	tableWatch    *schemawatch.Watch
+	eventTime     *eventtime.Tracker
+	progress      *progress
+	workers       *workers
+	status        *status
+	deferral      *deferral
+	pace          *pacer
+	recomputation *recomputation
+	sealer        *sealer
 
-// latest returns the checkpoint that the current epoch continues.
-func (c *committer) latest() *checkpoint.Checkpoint {
-	if c.skipped != nil {
-		return c.skipped
-	}
-	return c.store.Latest()
+	mode commitMode
 }
 
 // commit ends the epoch and starts writing it. It first waits until few enough earlier commits are pending. It waits
 // for the new commit to become durable only if this is the last epoch, or if the epoch has idle markers.
 func (c *committer) commit(ctx context.Context, completed bool) error {
-	markers, err := c.prepare(ctx)
+	c.store.SetCrowded(c.flow.lease.IsCrowded())
+	markers, err := c.eventTime.NewMarkers(ctx)
 	if err != nil {
 		return err
 	}
+	c.recomputation.end()
 	defers := !completed && markers == nil && c.deferral.applies()
 	saves, pending := c.mode.stateful && !defers, 0
-	if !saves && c.mode.overlap > 0 && c.isBehind() {
+	if !saves && c.mode.overlap > 0 && c.progress.isFarBehind() {
 		pending = c.mode.overlap
 	}
 	if over := c.store.NumPending() - pending; over > 0 {
-		c.help(c.store.Done(over - 1))
+		c.workers.readAhead.help(c.store.Done(over - 1))
 	}
-	began := c.clock.Now()
+	began := c.flow.clock.Now()
 	if err := c.finish(pending); err != nil {
 		return err
 	}
 	if err := c.checkInputs(); err != nil {
 		return err
 	}
-	next, err := c.seal(markers, completed)
+	next, err := c.sealer.seal(markers, completed)
 	if err != nil {
 		return err
 	}
@@ -101,28 +90,32 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 	if defers {
 		next.Deferred = c.deferral.next(c.pace.lastCommit)
 	} else if saves {
-		encoding := c.clock.Now()
-		if txn, err = c.snapshot(ctx, &next); err != nil {
+		encoding := c.flow.clock.Now()
+		if txn, err = c.state.Snapshot(ctx, &next, c.progress.isBehind()); err != nil {
 			return err
 		}
-		c.pace.noteSnapshot(c.clock.Now().Sub(encoding))
+		c.pace.noteSnapshot(c.flow.clock.Now().Sub(encoding))
 	}
 	if c.mode.unordered {
 		output.SetWatermark(c.epoch.Results, c.store.Latest().OutputWatermark())
 	}
 	txn.Appends = append(txn.Appends, c.epoch.Appends(c.store.ID)...)
 	c.store.Begin(ctx, next, txn)
-	c.skipped = nil
 	if completed || markers != nil {
 		if err := c.finish(0); err != nil {
 			return err
 		}
-		c.applyMarkers()
+		c.flow.sources.ApplyIdleMarkers()
 	}
 	c.epoch.Next(c.store.NumPending())
-	c.pace.lastCommit = c.clock.Now()
+	c.pace.lastCommit = c.flow.clock.Now()
 	c.epoch.AddCommitTime(c.pace.lastCommit.Sub(began))
 	return nil
+}
+
+// checkInputs returns an error if a source topic has been replaced, or a table no longer fits the plan.
+func (c *committer) checkInputs() error {
+	return cmp.Or(c.topicWatch.CheckReplaced(), checkTables(c.tableWatch))
 }
 
 // commitState commits the epoch and saves the operator state with it, even if saving could be deferred.
@@ -139,25 +132,25 @@ func (c *committer) finish(most int) error {
 			return err
 		}
 		c.deferral.noteSaves()
-		c.report(activity.Committed)
+		c.status.report(activity.Committed)
 	}
 	return nil
 }
 
 // skip ends an epoch without committing it, and keeps its checkpoint in memory. The epoch must have no output and no
-// state changes, and no commit may be pending. describe returns the checkpoint.
-func (c *committer) skip(describe func() (checkpoint.Checkpoint, error)) error {
+// state changes, and no commit may be pending.
+func (c *committer) skip() error {
 	if err := c.checkInputs(); err != nil {
 		return err
 	}
-	next, err := describe()
+	next, err := c.sealer.nextCheckpoint()
 	if err != nil {
 		return err
 	}
 	next.Epoch = c.store.Saved.Epoch
-	c.skipped, c.pace.lastCommit = &next, c.clock.Now()
+	c.store.Skipped, c.pace.lastCommit = &next, c.flow.clock.Now()
 	c.epoch.Next(0)
-	c.report(activity.Working)
+	c.status.report(activity.Working)
 	return nil
 }
 
@@ -165,12 +158,12 @@ func (c *committer) skip(describe func() (checkpoint.Checkpoint, error)) error {
 // status has reported their records as read, so the user may delete those records, and a resumed or edited query must
 // not need them again.
 func (c *committer) saveSkipped(ctx context.Context) error {
-	if c.skipped == nil {
+	if c.store.Skipped == nil {
 		return nil
 	}
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), lastCommitTime)
 	defer stop()
-	next := *c.skipped
+	next := *c.store.Skipped
 	next.Epoch++
 	return c.store.Commit(ctx, next, bus.Txn{})
 }

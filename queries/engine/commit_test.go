@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -12,12 +13,14 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/activity"
-	"leat/queries/engine/internal/epochoutput"
-	"leat/queries/engine/internal/epochstore"
 	"leat/queries/engine/internal/input"
+	"leat/queries/engine/internal/schemawatch"
+	"leat/queries/plan"
+	"leat/queries/plan/sourcetable"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	tablestore "leat/queries/source/store"
+	"leat/queries/spec"
 	"leat/queries/stored/checkpoint"
 )
 
@@ -95,57 +98,49 @@ func (h heldLog) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 	return h.Documents.Transact(ctx, t)
 }
 
-// newTestStore returns the store of a query "q1" whose logs are empty.
-func newTestStore(t *testing.T, b *fakebus.Bus) *epochstore.Store {
-	t.Helper()
-	s := epochstore.New(epochstore.Config{ID: "q1", Query: "q", Shard: fakebus.DataShard, Topics: b, Docs: b, Clock: querytest.BubbleClock{}})
-	if err := s.CreateLogs(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
-// commitRig has a committer without operators. The test sets what the job would answer.
+// commitRig has an open job whose loop does not run. The test reads records and ends epochs in its place.
 type commitRig struct {
-	committer
-	t       *testing.T
-	bus     *fakebus.Bus
-	markers []*checkpoint.IdleMarker
-	inputs  error
-	behind  bool
-	applied int // calls of applyMarkers
+	*Job
+	t   *testing.T
+	bus *fakebus.Bus
 }
 
-func withCommitter(t *testing.T, test func(r *commitRig)) {
+// The query of withOpenJob counts usedRecord in a window, and drops filteredRecord.
+const usedRecord, filteredRecord = `{"t":1,"v":1}`, `{"t":1,"v":0}`
+
+// withOpenJob runs a test with a job over the topic "in", which has two partitions. source has more fields of the source.
+func withOpenJob(t *testing.T, source string, o Options, test func(r *commitRig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &commitRig{t: t, bus: fakebus.New()}
-		s, epoch := newTestStore(t, r.bus), new(epochoutput.NewOutput(checkpoint.RowCounts{}, make([]dataflow.Step, 1), false))
-		r.commitEnv = commitEnv{
-			store: s, clock: querytest.BubbleClock{}, epoch: epoch, pace: &pacer{pacerEnv: pacerEnv{epoch: epoch}},
-			deferral: &deferral{deferralEnv: deferralEnv{
-				flow: &flow{options: new(Options{}.withDefaults(1))}, epoch: epoch, saved: &s.Saved, latest: r.latest,
-				changedBytes: func() int64 { return 0 },
-			}},
-			prepare:      func(context.Context) ([]*checkpoint.IdleMarker, error) { return r.markers, nil },
-			checkInputs:  func() error { return r.inputs },
-			seal:         func([]*checkpoint.IdleMarker, bool) (checkpoint.Checkpoint, error) { return r.describe() },
-			snapshot:     func(context.Context, *checkpoint.Checkpoint) (bus.Txn, error) { return bus.Txn{}, nil },
-			applyMarkers: func() { r.applied++ },
-			isBehind:     func() bool { return r.behind },
-			help:         func(<-chan struct{}) {},
-			report:       func(activity.Phase) {},
-		}
-		test(r)
+		b := querytest.Bus(t, nil, nil)
+		p := querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","event_time":"t"`+source+`},"filter":"v > 0",`+
+			`"window":{"tumbling":10},"aggregate":{"n":"count()"}}`)
+		test(openJob(t, b, p, o))
 	})
 }
 
-// describe returns the checkpoint after an epoch in which one more record has been read.
-func (r *commitRig) describe() (checkpoint.Checkpoint, error) {
-	next := *r.latest()
-	next.Epoch++
-	next.Rows.In++
-	return next, nil
+// openJob returns a job that has claimed its query, and reads batches of one record.
+func openJob(t *testing.T, b *fakebus.Bus, p *plan.Plan, o Options) *commitRig {
+	t.Helper()
+	o.Workers, o.BatchRows = 1, 1
+	config := trialConfig(b, p, o.withDefaults(1))
+	config.Clock = querytest.BubbleClock{}
+	j := NewJob(config)
+	j.tableWatch = schemawatch.New(p, b, b)
+	t.Cleanup(j.workers.stop)
+	if err := j.open(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	j.pace.lastCommit = time.Now()
+	return &commitRig{Job: j, t: t, bus: b}
+}
+
+// read appends a record to partition 0, and has the job read the next record.
+func (r *commitRig) read(record string) {
+	r.t.Helper()
+	querytest.Append(r.t, r.bus, 0, record)
+	_, err := r.processor.readNext(r.t.Context())
+	r.check(err)
 }
 
 func (r *commitRig) check(err error) {
@@ -158,7 +153,7 @@ func (r *commitRig) check(err error) {
 // wantStored waits for the pending commits, and checks the stored checkpoint.
 func (r *commitRig) wantStored(epoch uint64, records int64) {
 	r.t.Helper()
-	r.check(r.finish(0))
+	r.check(r.commits.finish(0))
 	saved, _, err := checkpoint.Load(r.bus, fakebus.DataShard, "q1")
 	if err != nil || saved.Epoch != epoch || saved.Rows.In != records {
 		r.t.Errorf("epoch %d with %d records is stored, want %d with %d; error %v", saved.Epoch, saved.Rows.In, epoch, records, err)
@@ -181,28 +176,42 @@ func TestWhatACommitWaitsFor(t *testing.T) {
 		"idle markers":          {mode: commitMode{overlap: 3}, behind: true, markers: true},
 		"the last epoch":        {mode: commitMode{overlap: 3}, behind: true, completed: true},
 	} {
-		withCommitter(t, func(r *commitRig) {
+		source, o := "", Options{EpochRows: 1}
+		if c.markers {
+			source = `,"idle_timeout":1000`
+		}
+		if c.behind {
+			o.Backlog = 1
+		}
+		withOpenJob(t, source, o, func(r *commitRig) {
 			held := heldLog{r.bus, make(chan struct{})}
-			r.store.Docs, r.mode, r.behind = held, c.mode, c.behind
-			if c.markers {
-				r.markers = []*checkpoint.IdleMarker{{}}
+			r.store.Docs, r.commits.mode = held, c.mode
+			for i := range 2 * epochs {
+				querytest.Append(r.t, r.bus, 0, fmt.Sprintf(`{"t":%d,"v":0}`, i+1))
 			}
+			r.bus.SetTime(1 << 50) // partition 1 is idle, and gets a marker whenever partition 0 advances
+			marked := func() dataflow.Time { return max(0, r.flow.sources.Times[1].Watermark(1)) }
 			var job sync.WaitGroup
-			ended := 0
+			ended, applied := 0, 0
 			job.Go(func() {
 				for ; ended < epochs; ended++ {
-					r.check(r.commit(r.t.Context(), c.completed))
+					before := marked()
+					r.read(filteredRecord)
+					r.check(r.commits.commit(r.t.Context(), c.completed))
+					if marked() > before {
+						applied++
+					}
 				}
 			})
 			synctest.Wait()
-			if ended != c.ended || r.applied > 0 {
-				r.t.Errorf("%s: %d epochs have ended, want %d; markers were applied %d times", name, ended, c.ended, r.applied)
+			if ended != c.ended || marked() > 0 {
+				r.t.Errorf("%s: %d epochs have ended, want %d; a marker at %d was applied", name, ended, c.ended, marked())
 			}
 			close(held.open)
 			job.Wait()
 			r.wantStored(epochs, epochs)
-			if c.markers && r.applied != epochs {
-				r.t.Errorf("%s: markers were applied %d times", name, r.applied)
+			if c.markers && applied != epochs {
+				r.t.Errorf("%s: markers were applied %d times", name, applied)
 			}
 		})
 	}
@@ -210,33 +219,52 @@ func TestWhatACommitWaitsFor(t *testing.T) {
 
 func TestChangedInputsEndNoEpoch(t *testing.T) {
 	t.Parallel()
-	withCommitter(t, func(r *commitRig) {
-		r.inputs = ErrTablesChanged
-		for _, err := range []error{r.commit(r.t.Context(), false), r.skip(r.describe)} {
+	withBank(t, func(bank *bankRig) {
+		describe := func(v tablestore.Column) *tablestore.Table {
+			table := tablestore.Table{Name: "public.a", State: tablestore.Following, Key: []string{"id"}}
+			table.Columns = []tablestore.Column{{Name: "id", Type: tablestore.Int}, v}
+			bank.a.Describe(table)
+			bank.commit()
+			return &table
+		}
+		tables := spec.PinnedTables{*sourcetable.Describe("bank.a", describe(tablestore.Column{Name: "v", Type: tablestore.Int}))}
+		p, _, problems := plan.Names{Topics: bank, Tables: tables}.Compile(bank.t.Context(),
+			[]byte(`{"name":"q","source":{"topic":"bank.a"},"select":{"v":"v"}}`))
+		if len(problems) > 0 {
+			bank.t.Fatal(problems)
+		}
+		r := openJob(bank.t, bank.Bus, p, Options{})
+		describe(tablestore.Column{Name: "w", Type: tablestore.Int})
+		for _, err := range []error{r.commits.commit(r.t.Context(), false), r.commits.skip()} {
 			if !errors.Is(err, ErrTablesChanged) {
 				r.t.Errorf("the epoch has ended with %v", err)
 			}
 		}
-		r.check(r.saveSkipped(r.t.Context()))
+		r.check(r.commits.saveSkipped(r.t.Context()))
 		r.wantStored(0, 0)
 	})
 }
 
 func TestSkippedEpochsArePartOfTheNextCommit(t *testing.T) {
 	t.Parallel()
-	withCommitter(t, func(r *commitRig) {
-		r.check(r.skip(r.describe))
-		r.check(r.skip(r.describe))
+	withOpenJob(t, "", Options{}, func(r *commitRig) {
+		skip := func() {
+			r.read(filteredRecord)
+			r.check(r.commits.skip())
+		}
+		skip()
+		skip()
 		r.wantStored(0, 0)
-		r.check(r.commit(r.t.Context(), false))
+		r.read(filteredRecord)
+		r.check(r.commits.commit(r.t.Context(), false))
 		r.wantStored(1, 3)
 
 		stopped, stop := context.WithCancel(r.t.Context())
 		stop()
-		r.check(r.saveSkipped(stopped))
+		r.check(r.commits.saveSkipped(stopped))
 		r.wantStored(1, 3)
-		r.check(r.skip(r.describe))
-		r.check(r.saveSkipped(stopped))
+		skip()
+		r.check(r.commits.saveSkipped(stopped))
 		r.wantStored(2, 4)
 	})
 }

@@ -10,7 +10,9 @@ import (
 
 	"leat/log"
 	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/epochstore"
 	"leat/queries/engine/internal/input"
+	"leat/queries/engine/internal/state"
 	"leat/queries/stored/checkpoint"
 )
 
@@ -38,20 +40,15 @@ func addValues(checksum uint32, of log.Block, records int) uint32 {
 	return checksum
 }
 
-// deferralEnv is what a deferral needs from its job.
-type deferralEnv struct {
-	flow         *flow
-	epoch        *epochoutput.Output
-	saved        *checkpoint.Checkpoint        // points to the last durable checkpoint
-	latest       func() *checkpoint.Checkpoint // returns the checkpoint that the current epoch continues
-	changedBytes func() int64                  // returns the size of the unsaved state changes
-	origin       json.RawMessage               // what the plan was compiled from, see Config.Origin
-	transient    bool                          // no job continues from this job's checkpoints
-}
-
 // deferral decides which epoch commits omit the operator state.
 type deferral struct {
-	deferralEnv
+	flow      *flow
+	epoch     *epochoutput.Output
+	store     *epochstore.Store
+	state     *state.State
+	origin    json.RawMessage // what the plan was compiled from, see Config.Origin
+	transient bool            // no job continues from this job's checkpoints
+
 	enabled  bool
 	since    time.Time // when the first epoch with unsaved state began
 	mustSave bool      // the next commit has to save the state
@@ -59,7 +56,8 @@ type deferral struct {
 	// unsaved is set before the first epoch commit that omits the state, and cleared when the next save is durable.
 	// Another goroutine reads it when the job is stopped.
 	unsaved atomic.Bool
-	stopped func() error // returns the reason why the job should end once it has saved its state, or nil
+	// stop ends when the job should save its state and return. Its cause is the error to return.
+	stop context.Context
 }
 
 const (
@@ -81,17 +79,17 @@ func (d *deferral) isPossible() bool {
 func (d *deferral) enable(overlaps bool) {
 	// A guided partition stops taking its watermark from the upstream query at an unpredictable time. That changes
 	// which rows are late, so the state could not be recomputed.
-	guided := d.saved.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Guided })
+	guided := d.store.Saved.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Guided })
 	d.enabled = d.flow.stateful && overlaps && !guided && d.isPossible()
 }
 
 // isActive reports whether the last epoch commit omitted the operator state.
-func (d *deferral) isActive() bool { return d.latest().Deferred != nil }
+func (d *deferral) isActive() bool { return d.store.LastEpoch().Deferred != nil }
 
 // isAllowed reports whether the job is working off a backlog, and need not save its state yet.
 func (d *deferral) isAllowed() bool {
 	switch {
-	case !d.enabled || d.mustSave || d.stopped() != nil:
+	case !d.enabled || d.mustSave || d.stop.Err() != nil:
 		return false
 	case d.isActive() && d.flow.clock.Now().Sub(d.since) >= d.flow.options.SaveInterval:
 		return false
@@ -105,41 +103,41 @@ func (d *deferral) isAllowed() bool {
 // cannotReplay reports whether a later job might be unable to reread the records that r has read since the state was
 // last saved. Compaction removes different records on each replica, and retention may have deleted records already.
 func (d *deferral) cannotReplay(r *input.Reader) bool {
-	saved := d.latest().Sources
+	saved := d.store.LastEpoch().Sources
 	if d.isActive() {
-		saved = d.latest().Deferred.Sources
+		saved = d.store.LastEpoch().Deferred.Sources
 	}
 	return r.Compacted || r.First > saved[r.Input].Partitions[r.Partition].Offset
 }
 
 // applies reports whether the commit of the current epoch should omit the operator state.
 func (d *deferral) applies() bool {
-	size := d.changedBytes() + int64(d.epoch.Bytes())
+	size := d.state.ChangedBytes() + int64(d.epoch.Bytes())
 	return (d.isActive() || size*deferShare >= int64(d.flow.options.EpochBytes)) && d.isAllowed()
 }
 
 // next returns Checkpoint.Deferred for the current epoch. began is the time at which that epoch began.
 func (d *deferral) next(began time.Time) *checkpoint.DeferredState {
-	last := d.latest()
-	state := checkpoint.DeferredState{
+	last := d.store.LastEpoch()
+	next := checkpoint.DeferredState{
 		Sources: last.Sources, Rows: last.Rows, StateBytes: last.StateBytes, Steps: last.Steps, Advanced: last.Advanced,
 		Origin: d.origin,
 	}
 	if last.Deferred != nil {
-		state = *last.Deferred
+		next = *last.Deferred
 	} else {
 		d.since = began
 		d.unsaved.Store(true)
 	}
-	state.Checksum = addValues(state.Checksum, d.epoch.Results, d.epoch.Results.Count)
-	return &state
+	next.Checksum = addValues(next.Checksum, d.epoch.Results, d.epoch.Results.Count)
+	return &next
 }
 
 // noteSaves updates d.unsaved. It is called when epoch commits have become durable.
-func (d *deferral) noteSaves() { d.unsaved.Store(d.saved.Deferred != nil || d.isActive()) }
+func (d *deferral) noteSaves() { d.unsaved.Store(d.store.Saved.Deferred != nil || d.isActive()) }
 
 // withTimeToSave returns the context for the job's work. It normally ends with ctx. But interrupted operators cannot be
-// saved, so if the job has unsaved state, the context ends up to maxSaveTime later. During that grace period, d.stopped
+// saved, so if the job has unsaved state, the context ends up to maxSaveTime later. During that grace period, d.stop
 // tells the job to save its state and end. Call release once the job has ended.
 func (d *deferral) withTimeToSave(ctx context.Context) (work context.Context, release func()) {
 	work, abort := context.WithCancelCause(context.WithoutCancel(ctx))

@@ -17,25 +17,20 @@ import (
 //  1. An epoch ends only between two such calls, after the buffer has been moved to the epoch.
 //  2. A call that makes no progress is retried with an empty epoch. If it still makes no progress, the query fails.
 
-// drainEnv is what a drainer needs from its job.
-type drainEnv struct {
+// drainer collects the operators' pending output into epochs.
+type drainer struct {
 	flow          *flow
 	epoch         *epochoutput.Output
 	keyed         *state.Keyed
 	limits        *state.Limits
+	progress      *progress
+	buffers       *buffers
 	deferral      *deferral
 	pace          *pacer
-	commits       *committer
 	recomputation *recomputation
+	commits       *committer
 	lease         *leaseHolder
-	pause         func(context.Context) error // is called between two calls of the operators
-}
-
-// drainer collects the operators' pending output into epochs.
-type drainer struct {
-	drainEnv
-	output epochoutput.Buffer
-	active bool // drain is running, so more epochs will follow immediately
+	safepoint     *safepoint
 }
 
 // drain calls emit until the operators hold no more output, over as many epochs as that takes.
@@ -45,8 +40,9 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 			return err
 		}
 	}
-	d.active = true
-	defer func() { d.active = false }()
+	d.progress.draining = true
+	defer func() { d.progress.draining = false }()
+	out := &d.buffers.drained
 	for {
 		if len(d.flow.plan.Sources) > 1 || d.flow.plan.HasStages() {
 			if err := d.flow.refreshValues(ctx); err != nil {
@@ -58,23 +54,23 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 				return err
 			}
 		}
-		d.output.SetRoom(d.epoch.Bytes(), d.lease.outputLimit())
-		d.output.Begin(0)
+		out.SetRoom(d.epoch.Bytes(), d.lease.outputLimit())
+		out.Begin(0)
 		changed := d.keyed.ChangedBytes()
-		done, moved, err := emit(&d.output)
+		done, moved, err := emit(out)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if err == nil {
-			err = d.flow.stopOnError(&d.output)
+			err = d.flow.stopOnError(out)
 		}
 		if err != nil {
 			return err
 		}
-		progress := moved || d.output.HasRejects() || d.output.HasResults() || d.keyed.ChangedBytes() != changed
-		d.deferral.mustSave = d.deferral.mustSave || d.output.HasRejects() // their order depends on epoch boundaries
-		d.output.End()
-		d.recomputation.takeOutput(&d.output)
+		progress := moved || out.HasRejects() || out.HasResults() || d.keyed.ChangedBytes() != changed
+		d.deferral.mustSave = d.deferral.mustSave || out.HasRejects() // their order depends on epoch boundaries
+		out.End()
+		d.recomputation.takeOutput(out)
 		switch {
 		case done:
 			return nil
@@ -87,7 +83,7 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 			return fault.New(fault.Unprocessable, "row_failed",
 				"query %q cannot put out a row: the rows of one change take too much memory", d.flow.plan.Name)
 		}
-		if err := d.pause(ctx); err != nil {
+		if err := d.safepoint.pause(ctx); err != nil {
 			return err
 		}
 	}

@@ -36,12 +36,12 @@ type flow struct {
 	account *statebudget.Account
 	lease   *admission.Lease // only the job's goroutine uses it
 
-	graph    *dataflow.Graph
+	built    *plan.Pipeline
+	graph    *dataflow.Graph // built.Graph
 	crew     *crew.Crew
 	sources  *input.Sources
 	lanes    []*lane                // the source partitions, indexed like sources.Readers
 	decoders []codecs.FramedDecoder // by reader; nil unless the decoder must be prepared for each batch
-	endless  []int                  // graph nodes whose state the watermark never releases
 	origins  map[string]plan.Origin // the stage of each plan step, by step ID
 	gathers  int                    // the aggregation node that receives changes during catch-up, or 0
 	eager    []int                  // graph nodes that emit their changes at once, without buffering
@@ -68,7 +68,7 @@ func (f *flow) setOperators(ctx context.Context, built *plan.Pipeline, backgroun
 	built.Graph.Divide(f.crew, dataflow.NewLocalExchange(f.crew))
 	built.Graph.StopAt(ctx.Done())
 	built.Graph.ChargeTo(f.account)
-	f.graph, f.decoders, f.endless = built.Graph, built.Decoders, built.Endless
+	f.built, f.graph, f.decoders = built, built.Graph, built.Decoders
 	f.stateful, f.origins, f.branches = f.graph.Stateful(), built.Origins, f.plan.Branches()
 	f.gathers, f.eager, f.sessions = built.Gathers, built.Eager, built.Sessions
 	f.spilledValues = built.SpilledValues
@@ -99,19 +99,8 @@ func (f *flow) setSources(
 	}
 }
 
-// releasableBytes returns the size of the state that a later watermark can release, which excludes the nodes in
-// f.endless. It includes the caches of the operators, because those count against the limits too.
-func (f *flow) releasableBytes() int64 {
-	_, held := f.graph.Cached()
-	held += f.graph.StateBytes()
-	for _, node := range f.endless {
-		held -= f.graph.StateBytesOf(node) + f.graph.UnflushedOf(node)
-	}
-	return held
-}
-
 // isLarge reports whether the state that waits for the watermark exceeds its soft limit, Options.LeadBytes.
-func (f *flow) isLarge() bool { return f.releasableBytes() > f.options.LeadBytes }
+func (f *flow) isLarge() bool { return f.built.ReleasableBytes() > f.options.LeadBytes }
 
 // hasBacklog reports whether any partition has at least Options.Backlog unread records.
 func (f *flow) hasBacklog() bool {

@@ -142,11 +142,11 @@ func TestGrowthEndsReadingAhead(t *testing.T) {
 	b := querytest.Bus(t, slices.Repeat([]string{`{"t":1,"k":1}`}, 100))
 	j := NewJob(trialConfig(b, querytest.Plan(t, b, `{"name":"q","source":{"topic":"in"}}`), Options{}))
 	j.options = Options{BatchRows: 2, EpochRows: 4, Workers: 2, Backlog: 1}.withDefaults(1)
-	defer j.stopWorkers()
+	defer j.workers.stop()
 	if err := j.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if picked, err := j.pick(); err != nil || j.step(t.Context(), picked) != nil {
+	if picked, err := j.processor.pick(); err != nil || j.step(t.Context(), picked) != nil {
 		t.Fatal(picked, err)
 	}
 	before := j.flow.lanes[0]

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"leat/internal/fault"
@@ -85,65 +84,60 @@ type Config struct {
 
 // Job runs one query. It resumes from the query's checkpoint, or creates the first checkpoint.
 //
-// Job itself holds the main loop, and its components do the work. Each component sees only the dependencies that
-// wiring.go gives it. All components belong to the goroutine that has called Run, unless their comments say otherwise.
+// The methods of Job are the main loop, and its parts do the work. All parts belong to the goroutine that has called
+// Run, unless their comments say otherwise.
 type Job struct {
 	// These are from the Config.
 	plan      *plan.Plan
 	numbers   []int // operator numbers in the state log, see Config.StateNumbers
-	topics    bus.Topics
-	docs      bus.Documents
 	clock     bus.Clock
 	feeds     *feeds.Cache
 	admission *admission.Controller
 	options   Options
-	tables    string
 	transient bool
-	finder    *moments.Finder
 
-	// Reading the sources.
+	// The parts follow from the bottom up: each points only to parts that are declared before it. They keep their
+	// addresses when Job.build reinitializes them.
+
+	// The operators, and what they read and write.
 	flow       flow
-	random     *rand.Rand // picks partitions at random; if nil, they are read by watermark
-	schedule   input.Scheduler
-	parallel   int       // maximum number of partitions processed concurrently
-	workers    []*worker // grows on demand, one per concurrently processed partition
-	readAhead  *readAhead
+	epoch      epochoutput.Output
+	store      *epochstore.Store
+	state      *state.State
 	topicWatch input.TopicWatch
 	tableWatch schemawatch.Watch
+	workers    workers
+	buffers    buffers
+	meter      jobMeter
 
-	// Deciding when the operators emit.
-	watermarks watermarks
-	eventTime  *eventtime.Tracker
-	downstream downstream
-	time       eventtime.NowKeeper
-	changes    changes
-	scope      cuts.Scope
-	catchUp    cuts.CatchUp
-	cuts       *cuts.Follower // nil if the job follows no cuts
-	rounds     *cuts.Rounds
-	drainer    drainer
-
-	// Ending epochs.
-	epoch    epochoutput.Output
-	pace     pacer
-	quiet    quietEpochs
-	turn     turn
-	commits  committer
-	store    *epochstore.Store
-	warnings warnings
-	measured time.Time // when the statistics of the plan steps were last added to a checkpoint
-	status   status
-
-	// Saving, limiting and restoring the state.
-	state         *state.State
-	keyed         *state.Keyed // points to state.Keyed
+	// How far the job has got. These parts neither commit an epoch nor run the operators.
+	catchUp       cuts.CatchUp
+	downstream    eventtime.Downstream
+	eventTime     *eventtime.Tracker
+	progress      progress
+	changes       changes
+	alignment     alignment
+	warnings      warnings
+	status        status
 	deferral      deferral
-	account       *statebudget.Account
-	meter         jobMeter
-	limits        *state.Limits // points to state.Limits
-	lease         leaseHolder
-	claimer       claimer
+	pace          pacer
+	turn          turn
 	recomputation recomputation
+
+	// Writing checkpoints.
+	claimer claimer
+	sealer  sealer
+	commits committer
+	quiet   quietEpochs
+
+	// Keeping within the memory limits, which may take a commit.
+	lease     leaseHolder
+	safepoint safepoint
+
+	// Running the operators, which may take all of the above.
+	processor  processor
+	drainer    drainer
+	watermarks watermarks
 }
 
 // Run returns nil when a bounded run has read everything and committed the last epoch; otherwise
@@ -153,9 +147,9 @@ type Job struct {
 // with the code "fenced" means that another job has taken over the query. NotFound means that a source topic is gone.
 func (j *Job) Run(ctx context.Context) error {
 	if !j.transient {
-		j.tableWatch = schemawatch.New(j.plan, j.topics, j.docs)
+		j.tableWatch = schemawatch.New(j.plan, j.flow.topics, j.store.Docs)
 	}
-	return j.awaitTables(ctx, j.runUntil(ctx, func() error { return context.Cause(ctx) }))
+	return j.awaitTables(ctx, j.runUntil(ctx, ctx))
 }
 
 // errSaved ends the run of Job.SaveDeferred.
@@ -164,16 +158,18 @@ var errSaved = errors.New("the deferred state has been saved")
 // SaveDeferred is like Run, but returns as soon as any deferred state has been recomputed and saved. Call it on a job
 // with the old plan, which Deferred.Origin describes, before a job with an edited plan takes over.
 func (j *Job) SaveDeferred(ctx context.Context) error {
-	if err := j.runUntil(ctx, func() error { return errSaved }); !errors.Is(err, errSaved) {
+	stop, cancel := context.WithCancelCause(context.Background())
+	cancel(errSaved)
+	if err := j.runUntil(ctx, stop); !errors.Is(err, errSaved) {
 		return err
 	}
 	return nil
 }
 
-// runUntil is like Run, but also ends when the function stopped returns an error. It saves any deferred state first.
-func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
+// runUntil is like Run, but also ends with the cause of stop once that has ended. It saves any deferred state first.
+func (j *Job) runUntil(ctx, stop context.Context) error {
 	work := ctx
-	j.deferral.stopped = stopped
+	j.deferral.stop = stop
 	if j.deferral.isPossible() {
 		var release func()
 		work, release = j.deferral.withTimeToSave(ctx)
@@ -181,15 +177,15 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	}
 	j.flow.lease = j.admission.NewLease()
 	defer j.flow.lease.Close()
-	defer j.account.Release()
-	defer j.keyed.Close()
+	defer j.flow.account.Release()
+	defer j.state.Keyed.Close()
 	defer func() { j.flow.sources.LeaveFeeds() }()
-	defer func() { j.cuts.Close() }()
-	defer j.stopWorkers()
+	defer func() { j.alignment.follower.Close() }()
+	defer j.workers.stop()
 	defer func() { _ = j.store.Finish() }() // safe to ignore: the run has failed already, or nothing is pending
 	partitions := 0
 	for i := range j.plan.Sources {
-		if topic, ok := j.topics.Topic(j.plan.Sources[i].Topic); ok {
+		if topic, ok := j.flow.topics.Topic(j.plan.Sources[i].Topic); ok {
 			partitions += int(topic.Partitions)
 		}
 	}
@@ -201,7 +197,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 		j.options.BatchRows = min(j.options.BatchRows, max(minJoinedBatchRows, waitingRows/max(1, partitions)))
 	}
 	j.pace.lastCommit = j.clock.Now()
-	j.measured = j.pace.lastCommit
+	j.sealer.measured = j.pace.lastCommit
 	err := j.run(work)
 	if ctx.Err() != nil || err != nil && !fault.Retryable(err) && !bus.IsFenced(err) {
 		if err := j.commits.saveSkipped(ctx); err != nil {
@@ -212,18 +208,18 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 }
 
 func (j *Job) run(ctx context.Context) (err error) {
-	defer headroom.Recover(&err, j.account.ExplainShortage)
+	defer headroom.Recover(&err, j.flow.account.ExplainShortage)
 	if err := j.open(ctx); err != nil {
 		return err
 	}
 	if j.store.Saved.Completed {
 		return nil
 	}
-	if err := j.limits.Check(); err != nil {
+	if err := j.state.Limits.Check(); err != nil {
 		return err
 	}
 	for {
-		if err := j.stopIfAsked(ctx); err != nil {
+		if err := j.safepoint.stopIfAsked(ctx); err != nil {
 			return err
 		}
 		if j.topicWatch.HasNewPartitions() {
@@ -231,13 +227,11 @@ func (j *Job) run(ctx context.Context) (err error) {
 				return err
 			}
 		}
-		if err := j.evictIfNeeded(ctx); err != nil {
+		if err := j.safepoint.evictIfNeeded(ctx); err != nil {
 			return err
 		}
 		j.turn.update()
-		if j.downstream.notice() {
-			j.eventTime.NoteReader()
-		}
+		j.eventTime.CheckDownstream()
 		j.eventTime.CheckWriters(ctx, j.flow.isLarge)
 		if err := j.watermarks.advanceIfDue(ctx); err != nil {
 			return err
@@ -245,7 +239,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 		if err := j.followCuts(ctx); err != nil {
 			return err
 		}
-		sources, err := j.pick()
+		sources, err := j.processor.pick()
 		if err != nil {
 			return err
 		}
@@ -274,28 +268,6 @@ func (j *Job) run(ctx context.Context) (err error) {
 	}
 }
 
-// stopIfAsked returns an error if the job has been stopped. It first saves any deferred state.
-func (j *Job) stopIfAsked(ctx context.Context) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	reason := j.deferral.stopped()
-	if reason == nil || j.recomputation.active {
-		return nil
-	}
-	if j.deferral.isActive() {
-		if err := j.commits.commitState(ctx); err != nil {
-			return err
-		}
-	}
-	if j.deferral.unsaved.Load() {
-		if err := j.commits.finish(0); err != nil {
-			return err
-		}
-	}
-	return reason
-}
-
 // grow commits the epoch and restarts the job from that checkpoint. The restarted job picks up new partitions, and uses
 // moments if they have become available.
 func (j *Job) grow(ctx context.Context) error {
@@ -305,49 +277,9 @@ func (j *Job) grow(ctx context.Context) error {
 	if err := j.commits.finish(0); err != nil {
 		return err
 	}
-	j.stopWorkers()
-	j.workers = nil
+	j.workers.stop()
+	j.workers.list = nil
 	return j.open(ctx)
-}
-
-// evictIfNeeded moves state to disk if it exceeds its memory allowance. Unsaved changes are committed first.
-func (j *Job) evictIfNeeded(ctx context.Context) error {
-	k := j.keyed
-	if j.recomputation.active || !k.IsOverLimit() { // nothing can be committed during a recomputation
-		return nil
-	}
-	if err := j.lease.beforeDisk(ctx); err != nil {
-		return err
-	}
-	canEvict, unsaved, err := j.state.Spill()
-	if err != nil || !canEvict {
-		return err
-	}
-	if unsaved || j.deferral.isActive() {
-		if err := j.commits.commitState(ctx); err != nil {
-			return err
-		}
-	}
-	if err := j.commits.finish(0); err != nil {
-		return err
-	}
-	return k.Evict(ctx)
-}
-
-// pause is called between two portions of the operators' output. It returns an error if the job has been stopped, and
-// keeps the state and the buffers within their limits.
-func (j *Job) pause(ctx context.Context) error {
-	if err := j.stopIfAsked(ctx); err != nil {
-		return err
-	}
-	j.meterOutput()
-	if err := j.account.Remeasure(j.limits.ResidentBytes()); err != nil { // an operator may store another's output
-		return err
-	}
-	if err := j.evictIfNeeded(ctx); err != nil {
-		return err
-	}
-	return j.lease.duringOutput(ctx)
 }
 
 // A job whose result is a stream does not stop at cuts while it has more than largeBacklogs times Options.Backlog
@@ -357,7 +289,7 @@ const largeBacklogs = 4
 // followCuts begins the next round if there is a newer cut. It also ends a round that needs no more records, as when
 // the initial copy of a table has completed.
 func (j *Job) followCuts(ctx context.Context) error {
-	if j.rounds == nil || j.turn.isAwaited() {
+	if j.alignment.rounds == nil || j.turn.isAwaited() {
 		return nil
 	}
 	if began, err := j.catchUp.TakeNewerCuts(ctx, largeBacklogs*j.options.Backlog); err != nil {
@@ -373,20 +305,13 @@ func (j *Job) followCuts(ctx context.Context) error {
 }
 
 func (j *Job) finish(ctx context.Context) error {
-	if err := j.time.Follow(ctx); err != nil { // an upstream query may have completed, which advances now()
+	if err := j.changes.followNow(ctx); err != nil { // an upstream query may have completed, which advances now()
 		return err
 	}
 	if err := j.watermarks.advance(ctx); err != nil {
 		return err
 	}
 	return j.commits.commit(ctx, true)
-}
-
-// stopWorkers returns when no other goroutine works with the operators or the readers.
-func (j *Job) stopWorkers() {
-	if j.readAhead != nil {
-		j.readAhead.stop()
-	}
 }
 
 // explainLoss replaces a NotFound error by a clearer one if a source topic has been deleted. If all topics exist, an
@@ -413,8 +338,8 @@ var ErrTablesChanged error = fault.New(fault.Unavailable, "not_ready", "a table 
 const tableCheck = 250 * time.Millisecond
 
 // checkTables returns ErrTablesChanged if a schema change of a source table keeps the job from continuing.
-func (j *Job) checkTables() error {
-	changed, err := j.tableWatch.Check()
+func checkTables(w *schemawatch.Watch) error {
+	changed, err := w.Check()
 	if changed {
 		return ErrTablesChanged
 	}
@@ -428,7 +353,7 @@ func (j *Job) awaitTables(ctx context.Context, cause error) error {
 	if !errors.Is(cause, ErrTablesChanged) && fault.KindOf(cause) != fault.Unprocessable {
 		return cause
 	}
-	for ctx.Err() == nil && errors.Is(j.checkTables(), ErrTablesChanged) && j.tableWatch.Change != "" {
+	for ctx.Err() == nil && errors.Is(checkTables(&j.tableWatch), ErrTablesChanged) && j.tableWatch.Change != "" {
 		cause = ErrTablesChanged
 		j.status.reportChange(j.tableWatch.Change)
 		select {
@@ -437,13 +362,4 @@ func (j *Job) awaitTables(ctx context.Context, cause error) error {
 		}
 	}
 	return cause
-}
-
-// currentScope returns which inputs would follow cuts if the job began now. A run that stores nothing follows none: it
-// reads what it is given, and waits for nothing.
-func (j *Job) currentScope() cuts.Scope {
-	if j.transient {
-		return cuts.Scope{}
-	}
-	return cuts.ScopeOf(j.plan, j.finder, !j.options.FixedEpochs)
 }

@@ -354,7 +354,7 @@ func TestReadingIsFair(t *testing.T) {
 	}
 	const steps = 500
 	for range steps {
-		sources, err := j.pick()
+		sources, err := j.processor.pick()
 		if err != nil || len(sources) != 1 {
 			t.Fatal(sources, err)
 		}

@@ -3,10 +3,9 @@ package engine
 import (
 	"context"
 
-	"leat/dataflow"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/internal/epochoutput"
-	"leat/queries/engine/internal/input"
+	"leat/queries/engine/internal/epochstore"
 	"leat/queries/engine/internal/state"
 	"leat/queries/node/admission"
 )
@@ -31,21 +30,18 @@ const (
 	crowdedDivisor = 4
 )
 
-// leaseEnv is what a leaseHolder needs from its job.
-type leaseEnv struct {
-	flow          *flow
-	epoch         *epochoutput.Output
-	keyed         *state.Keyed
-	commits       *committer
-	deferral      *deferral
-	recomputation *recomputation
-	freeBuffers   func()
-	report        func(activity.Phase)
-}
-
 // leaseHolder acquires the job's memory lease, flow.lease, and yields it to other jobs.
 type leaseHolder struct {
-	leaseEnv
+	flow          *flow
+	epoch         *epochoutput.Output
+	store         *epochstore.Store
+	keyed         *state.Keyed
+	buffers       *buffers
+	status        *status
+	deferral      *deferral
+	recomputation *recomputation
+	commits       *committer
+
 	mustStep bool // the job has just waited for the lease, so it runs one step before yielding again
 }
 
@@ -55,7 +51,7 @@ func (w *leaseHolder) bytes() int64 {
 
 // beforeRestore acquires the lease unless the state is small.
 func (w *leaseHolder) beforeRestore(ctx context.Context) error {
-	saved := w.commits.latest()
+	saved := w.store.LastEpoch()
 	bytes := saved.StateLogBytes
 	if saved.Keyed != nil {
 		bytes += saved.Keyed.LogBytes
@@ -151,54 +147,12 @@ func (w *leaseHolder) queue(ctx context.Context, work admission.Work, suspended 
 	if err := w.commits.finish(0); err != nil {
 		return err
 	}
-	w.freeBuffers()
+	w.buffers.free()
 	w.flow.lease.Suspend(suspended)
 	if work == admission.Small {
 		return nil
 	}
-	w.report(activity.Queued)
-	defer w.report(activity.Working)
+	w.status.report(activity.Queued)
+	defer w.status.report(activity.Working)
 	return w.flow.lease.Acquire(ctx, work, w.bytes(), hurry)
-}
-
-// shrinkBuffers releases the lease of a job that has nothing to read. It keeps enough buffers for a typical step of the
-// job if the node has room for them. No commit may be pending.
-func (j *Job) shrinkBuffers() {
-	j.readAhead.shrink()
-	j.store.FreeBuffers()
-	j.epoch.Shrink()
-	if !j.flow.lease.Keep(j.bufferBytes()) {
-		j.freeBuffers()
-	}
-}
-
-// bufferBytes estimates the memory that freeBuffers frees.
-func (j *Job) bufferBytes() int64 {
-	bytes := j.epoch.Capacity() + j.drainer.output.Capacity() + j.state.BufferBytes()
-	for _, r := range j.flow.sources.Readers {
-		bytes += r.BufferBytes()
-	}
-	for _, w := range j.workers {
-		rows := cap(w.records.Rows.Times)
-		bytes += rows * (input.RecordOverhead + len(w.records.Rows.Columns.Cols)*dataflow.CellBytes)
-		bytes += w.output.Capacity()
-	}
-	return int64(bytes) + j.readAhead.queuedBytes()
-}
-
-// freeBuffers frees the memory that the job reuses from step to step. Records that have been read and not processed are
-// read again. No commit may be pending.
-func (j *Job) freeBuffers() {
-	j.readAhead.discard()
-	for _, r := range j.flow.sources.Readers {
-		r.FreeBuffers()
-	}
-	for _, w := range j.workers { // keep the workers themselves: the graph points to them
-		w.records = input.Batch{}
-		w.output.Free()
-	}
-	j.drainer.output.Free()
-	j.epoch.Free()
-	j.store.FreeBuffers()
-	j.state.FreeBuffers()
 }

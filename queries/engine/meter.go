@@ -1,6 +1,10 @@
 package engine
 
-import "math"
+import (
+	"math"
+
+	"leat/queries/engine/internal/epochoutput"
+)
 
 // A Meter is called with a job's memory use in bytes, including state and buffers, after every few milliseconds of
 // work. It may block to throttle the job, and an error from it ends the job. It is called concurrently.
@@ -19,7 +23,11 @@ const (
 
 // jobMeter estimates the memory of a job for its Meter. Buffers are reused, so their sizes never fall.
 type jobMeter struct {
-	report        Meter // nil if there is none
+	report  Meter // nil if there is none
+	flow    *flow
+	epoch   *epochoutput.Output
+	workers *workers
+
 	input, output int64 // bytes
 }
 
@@ -28,26 +36,25 @@ func (m *jobMeter) set(state int64) error {
 	return m.report(meteredJobBytes + m.input + m.output + state + state/4)
 }
 
-// meterInput reports the job's memory before each step of its loop, including the buffers that it is about to allocate.
-func (j *Job) meterInput() error {
-	m := &j.meter
+// noteInput reports the job's memory before each step of its loop, including the buffers that it is about to allocate.
+func (m *jobMeter) noteInput() error {
 	if m.report == nil {
 		return nil
 	}
 	var allocated, forecast, batch int64
-	for _, r := range j.flow.sources.Readers {
+	for _, r := range m.flow.sources.Readers {
 		rows := int64(max(0, r.Stop-r.Next))
 		allocated += int64(r.BufferBytes())
-		forecast += min(rows*meteredRecordBytes, int64(j.options.ReadBytes))
+		forecast += min(rows*meteredRecordBytes, int64(m.flow.options.ReadBytes))
 		rowBytes := int64(meteredRecordBytes + meteredCellBytes*len(r.Source.Paths))
-		batch = max(batch, min(rows, int64(j.options.BatchRows))*rowBytes)
+		batch = max(batch, min(rows, int64(m.flow.options.BatchRows))*rowBytes)
 	}
 	bytes := max(allocated, min(forecast, maxForecastBytes)) + batch
-	if len(j.readAhead.active) > 0 {
+	if m.workers.areReadingAhead() {
 		bytes += minFronts * batch
 	}
 	m.input = max(m.input, bytes)
-	return j.account.Report()
+	return m.flow.account.Report()
 }
 
 // With a Meter, a step of the job reads at most the size of the state divided by meteredStepDivisor, or
@@ -60,18 +67,19 @@ const (
 	workerStepBytes = 1 << 20
 )
 
-// meteredStepBytes returns the maximum input of one step of the job. The limit is needed because the Meter learns of
+// stepBytes returns the maximum input of one step of the job. The limit is needed because the Meter learns of
 // most state growth only after the step, and any number of jobs may be in a step at once.
-func (j *Job) meteredStepBytes() int {
-	if j.meter.report == nil || !j.flow.stateful {
+func (m *jobMeter) stepBytes() int {
+	if m.report == nil || !m.flow.stateful {
 		return math.MaxInt
 	}
-	return max(minMeteredStepBytes+(j.options.Workers-1)*workerStepBytes, int(j.account.SettledBytes()/meteredStepDivisor))
+	least := minMeteredStepBytes + (m.flow.options.Workers-1)*workerStepBytes
+	return max(least, int(m.flow.account.SettledBytes()/meteredStepDivisor))
 }
 
-// meterOutput updates the estimated memory of the output. It is called when the epoch may have grown.
-func (j *Job) meterOutput() {
-	if m := &j.meter; m.report != nil {
-		m.output = max(m.output, outputCopies*int64(j.epoch.Bytes()))
+// noteOutput updates the estimated memory of the output. It is called when the epoch may have grown.
+func (m *jobMeter) noteOutput() {
+	if m.report != nil {
+		m.output = max(m.output, outputCopies*int64(m.epoch.Bytes()))
 	}
 }

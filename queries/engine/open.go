@@ -2,15 +2,11 @@ package engine
 
 import (
 	"context"
-	"fmt"
 
-	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/internal/cuts"
 	"leat/queries/engine/internal/epochoutput"
 	"leat/queries/engine/internal/input"
-	"leat/queries/output"
 )
 
 // open claims the query, and restores the operators and the readers from its checkpoint.
@@ -19,15 +15,15 @@ func (j *Job) open(ctx context.Context) error {
 	if err := j.claimer.run(ctx); err != nil || j.store.Saved.Completed {
 		return err
 	}
-	j.cuts.Close()
-	j.catchUp, j.scope, j.cuts = j.claimer.catchUp, j.claimer.scope, nil
-	if err := j.checkTables(); err != nil { // before the job takes its first cut
+	j.alignment.follower.Close()
+	j.catchUp, j.alignment.scope, j.alignment.follower = j.claimer.catchUp, j.claimer.scope, nil
+	if err := checkTables(&j.tableWatch); err != nil { // before the job takes its first cut
 		return err
 	}
 	if err := j.restore(ctx); err != nil {
 		return j.store.UnlessFenced(err)
 	}
-	return j.recomputation.run(ctx, j.store.Saved)
+	return j.recompute(ctx)
 }
 
 // restore makes the operators and readers, and restores the state of the operators.
@@ -38,7 +34,7 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.store.FindStateEnd(ctx); err != nil {
 		return err
 	}
-	if err := j.beginRounds(ctx); err != nil {
+	if err := j.alignment.begin(ctx); err != nil {
 		return err
 	}
 	overlaps := !j.transient
@@ -72,53 +68,18 @@ func (j *Job) build(ctx context.Context) error {
 			return fault.New(fault.Corrupt, "corrupt_record", "restore query %q: %w", j.plan.Name, err)
 		}
 	}
-	j.readAhead = newReadAhead(ctx, &j.flow, j.keyed)
-	j.flow.setOperators(ctx, &built, j.readAhead)
+	j.workers.readAhead = newReadAhead(ctx, &j.flow, &j.state.Keyed)
+	j.flow.setOperators(ctx, &built, j.workers.readAhead)
 	j.state.Open(&built, j.flow.crew, j.options.forState(j.plan))
 	j.flow.setSources(&built, saved, j.claimer.deletions, j.feeds)
-	j.parallel = min(j.options.Workers, len(j.flow.sources.Readers))
-	if j.flow.graph.Shares() {
-		j.parallel = 1
-	}
 	j.catchUp.SetReaders(j.flow.sources.Readers)
-	j.schedule = input.NewScheduler(j.flow.sources, j.topics, j.random, j.options.BatchRows, j.options.SharedRows)
-	j.eventTime.Open(j.flow.sources, j.flow.graph)
+	j.processor.reset()
+	j.eventTime.Open(j.flow.sources, &built)
 	j.epoch = epochoutput.NewOutput(saved.Rows, j.flow.graph.Steps(), j.plan.IsOnce())
-	j.drainer.output = j.flow.newOutputBuffer(j.flow.graph)
+	j.buffers.drained = j.flow.newOutputBuffer(j.flow.graph)
 	j.watermarks.reset()
 	j.changes.pending = true
 	return nil
-}
-
-// beginRounds sets up a job that follows cuts. It must be called after the transactions of earlier jobs have all been
-// applied or refused.
-func (j *Job) beginRounds(ctx context.Context) error {
-	if !j.scope.Some {
-		return nil
-	}
-	saved := &j.store.Saved
-	p, err := j.topics.Partition(output.Results.Topic(j.store.ID), 0)
-	if err != nil {
-		return fmt.Errorf("look at the results: %w", err)
-	}
-	var pinned func() []int64
-	if saved.Inputs != nil {
-		pinned = func() []int64 { return j.finder.Log.Pinned(j.store.ID) }
-	}
-	j.rounds = cuts.NewRounds(cuts.RoundsEnv{
-		Results:  func() int { return j.epoch.Results.Count },
-		Draining: func() bool { return j.drainer.active },
-		Held:     j.holdsOutput,
-		Pinned:   pinned,
-		Clock:    func() dataflow.Time { return min(j.time.Limit(), j.cuts.ClockOfAll(j.plan.Sources)) },
-		Tables:   j.tables,
-	}, saved, p.Next)
-	if j.plan.StopOnError && !j.scope.Stream { // a partly read database transaction must not fail the query
-		j.flow.gathers = 0
-	}
-	config := cuts.FollowerConfig{Topics: j.topics, Docs: j.docs, Finder: j.finder, Clock: j.clock, Pinned: pinned}
-	j.cuts = cuts.NewFollower(config, j.scope, j.flow.sources.Readers, saved)
-	return j.catchUp.Follow(ctx, j.cuts, saved.HasRound())
 }
 
 // resumeTime initializes now() in the operators, from the checkpoint if it has a value.
@@ -127,10 +88,10 @@ func (j *Job) resumeTime(ctx context.Context) error {
 		return nil
 	}
 	saved := &j.store.Saved
-	j.time = j.eventTime.NewNowKeeper(j.flow.graph, saved.Now, func() { j.changes.pending, j.epoch.Counted = true, true })
-	err := j.time.Follow(ctx)
+	j.changes.now = j.eventTime.NewNowKeeper(j.flow.graph, saved.Now, j.alignment.follower)
+	err := j.changes.followNow(ctx)
 	if saved.Rows.In == 0 {
-		j.time.Settle()
+		j.changes.now.Settle()
 	}
 	return err
 }

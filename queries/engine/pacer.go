@@ -23,19 +23,15 @@ const (
 	maxIntervalFactor = 10
 )
 
-// pacerEnv is what a pacer needs from its job.
-type pacerEnv struct {
-	flow     *flow
-	epoch    *epochoutput.Output
-	keyed    *state.Keyed
-	deferral *deferral
-}
-
 // pacer decides when an epoch ends.
 //
 // Invariant: with Options.FixedEpochs, the decision does not depend on how long the epoch has lasted.
 type pacer struct {
-	pacerEnv
+	flow     *flow
+	epoch    *epochoutput.Output
+	keyed    *state.Keyed
+	deferral *deferral
+
 	lastCommit   time.Time     // when the current epoch began
 	snapshotTime time.Duration // how long the last state snapshot took to encode
 }

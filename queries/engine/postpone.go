@@ -31,7 +31,7 @@ func (m *watermarks) postponesResults() bool {
 // advanceJoins passes the watermark to the operators up to the last join.
 func (m *watermarks) advanceJoins(ctx context.Context) error {
 	m.coalesced = coalescedSteps{}
-	for w := m.flow.sources.Watermark(); w > max(m.joined, m.advanced); w = m.flow.sources.Watermark() {
+	for w := m.flow.sources.Watermark(); w > max(m.joined, m.progress.advanced); w = m.flow.sources.Watermark() {
 		err := m.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			done, moved, err = m.flow.graph.AdvanceHolders(w, sink)
 			m.changes.pending = m.changes.pending || moved && !done
@@ -47,5 +47,5 @@ func (m *watermarks) advanceJoins(ctx context.Context) error {
 
 // hasPostponed reports whether some operators may not have received the current watermark of the inputs.
 func (m *watermarks) hasPostponed() bool {
-	return m.joined > m.advanced || m.coalesced.steps > 0 || m.mustPair
+	return m.joined > m.progress.advanced || m.coalesced.steps > 0 || m.progress.mustPair
 }

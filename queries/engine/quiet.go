@@ -4,9 +4,10 @@ import (
 	"context"
 	"time"
 
-	"leat/log/bus"
+	"leat/queries/engine/eventtime"
 	"leat/queries/engine/internal/epochoutput"
-	"leat/queries/stored/checkpoint"
+	"leat/queries/engine/internal/epochstore"
+	"leat/queries/engine/internal/state"
 )
 
 // The only benefit of committing an epoch without output is that its records are not read again after a crash. A job
@@ -25,26 +26,21 @@ const (
 	maxQuietRows = 64 << 10
 )
 
-// quietEnv is what quietEpochs need from their job.
-type quietEnv struct {
-	commits    *committer
-	epoch      *epochoutput.Output
-	saved      *checkpoint.Checkpoint // points to the last durable checkpoint
-	clock      bus.Clock
-	interval   func() time.Duration // the average time between the commits of quiet epochs
-	mustCommit func() bool          // the epoch has output, or skipping is not allowed
-	longest    func() time.Duration // how long after a commit the epoch may stay open; 0 if it is full
-	stateBytes func() int64
-	changed    func() int64                          // bytes of state that the next commit would write
-	describe   func() (checkpoint.Checkpoint, error) // returns the checkpoint after the epoch
-}
-
 // quietEpochs limits the commits of epochs without output, by skipping the commit or by keeping the epoch open.
 //
 // Invariant: a commit is skipped only if, since the last commit, no operator has used a row, the size of the state is
 // unchanged, and fewer than maxQuietRows rows have been read.
 type quietEpochs struct {
-	quietEnv
+	flow       *flow
+	epoch      *epochoutput.Output
+	store      *epochstore.Store
+	state      *state.State
+	downstream *eventtime.Downstream
+	alignment  *alignment
+	deferral   *deferral
+	pace       *pacer
+	commits    *committer
+
 	next      time.Time // when the next quiet epoch may be committed
 	committed time.Time // when endEpoch last began a commit; zero if the next one must not wait
 }
@@ -54,28 +50,54 @@ func (q *quietEpochs) endEpoch(ctx context.Context) error {
 	switch {
 	case q.mustCommit():
 		return q.commit(ctx)
-	case q.changed() > 0:
+	case q.state.ChangedBytes() > 0:
 		return q.extend(ctx)
 	}
 	if err := q.commits.finish(0); err != nil {
 		return err
 	}
-	saved, rows := q.saved, &q.epoch.Rows
+	saved, rows := &q.store.Saved, &q.epoch.Rows
 	switch {
 	case rows.In-saved.Rows.In >= maxQuietRows:
 		return q.commit(ctx)
-	case rows.Used != saved.Rows.Used || q.stateBytes() != saved.StateBytes:
+	case rows.Used != saved.Rows.Used || q.state.Limits.StateBytes() != saved.StateBytes:
 		return q.extend(ctx)
 	}
-	now := q.clock.Now()
+	now := q.flow.clock.Now()
 	if now.Before(q.next) {
-		return q.commits.skip(q.describe)
+		return q.commits.skip()
 	}
 	if earliest := now.Add(-(quietBurst - 1) * q.interval()); q.next.Before(earliest) {
 		q.next = earliest
 	}
 	q.next = q.next.Add(q.interval())
 	return q.commit(ctx)
+}
+
+// mustCommit reports whether the epoch has to be committed, however recent the last commit is.
+func (q *quietEpochs) mustCommit() bool {
+	return q.flow.options.QuietInterval == 0 || q.epoch.Bytes() > 0 || q.alignment.needsCommit() || q.deferral.isActive()
+}
+
+// longestExtension returns how long after a commit an epoch without output may stay open.
+func (q *quietEpochs) longestExtension() time.Duration {
+	if q.pace.isDue() {
+		return 0
+	}
+	return q.flow.options.EpochInterval
+}
+
+// interval returns the average time between the commits of epochs without output or state changes. It is shorter
+// if other queries may read the watermark from the checkpoint, and shortest if a SELECT on another node is likely to
+// wait for that checkpoint.
+func (q *quietEpochs) interval() time.Duration {
+	if q.flow.plan.ReadAfterWrite {
+		return q.flow.options.QuietInterval / 20
+	}
+	if q.downstream.UseCheckpoints() {
+		return q.flow.options.QuietInterval / 4
+	}
+	return q.flow.options.QuietInterval
 }
 
 // extend keeps the current epoch open for more records, or commits it if it has lasted long enough.
@@ -88,17 +110,19 @@ func (q *quietEpochs) extend(ctx context.Context) error {
 }
 
 // left returns how much longer the epoch may be extended.
-func (q *quietEpochs) left() time.Duration { return q.committed.Add(q.longest()).Sub(q.clock.Now()) }
+func (q *quietEpochs) left() time.Duration {
+	return q.committed.Add(q.longestExtension()).Sub(q.flow.clock.Now())
+}
 
 func (q *quietEpochs) commit(ctx context.Context) error {
-	q.committed = q.clock.Now()
+	q.committed = q.flow.clock.Now()
 	return q.commits.commit(ctx, false)
 }
 
 // hurry allows the next epoch to be committed at once, because a SQL statement is waiting for its checkpoint.
 func (q *quietEpochs) hurry() {
 	q.committed = time.Time{}
-	if now := q.clock.Now(); q.next.After(now) {
+	if now := q.flow.clock.Now(); q.next.After(now) {
 		q.next = now
 	}
 }
@@ -108,7 +132,7 @@ func (q *quietEpochs) untilCommit() (time.Duration, bool) {
 	if q.epoch.Extended {
 		return q.left(), true
 	}
-	return q.next.Sub(q.clock.Now()), q.commits.skipped != nil
+	return q.next.Sub(q.flow.clock.Now()), q.store.Skipped != nil
 }
 
 // needsCommit reports whether it is time to commit the extended epoch or the skipped ones.
@@ -123,5 +147,5 @@ func (q *quietEpochs) timer() <-chan time.Time {
 	if !owed {
 		return nil
 	}
-	return q.clock.After(max(0, left))
+	return q.flow.clock.After(max(0, left))
 }

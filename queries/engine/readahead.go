@@ -69,7 +69,7 @@ const (
 	minFronts          = 24 // roughly the number of batches that are prepared while an epoch is committed
 	frontsPerWorker    = 3
 	frontsPerPartition = 2
-	maxAheadPartitions = 64 // with more, they are processed in parallel instead, see Job.runWorkers
+	maxAheadPartitions = 64 // with more, they are processed in parallel instead, see workers.run
 	// maxAheadMirrored replaces maxAheadPartitions for mirrors. Their frames are as large as a Kafka fetch, and each
 	// queued batch keeps one frame in memory.
 	maxAheadMirrored = 16

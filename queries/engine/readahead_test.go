@@ -32,7 +32,7 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 	if err := j.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	defer j.stopWorkers()
+	defer j.workers.stop()
 	topic, _ := b.Topic("in")
 	r, next, parts, shared := j.flow.lanes[0], 0, 0, 0
 	join := func() *feeds.Reader {
@@ -73,7 +73,7 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 			next++
 		}
 		r.consume(&got)
-		j.readAhead.start()
+		j.workers.readAhead.start()
 	}
 	if parts == 0 || shared == 0 {
 		t.Errorf("%d batches were divided, and %d came from a shared chunk", parts, shared)
@@ -97,8 +97,8 @@ func readingAheadWithin(t *testing.T, budget *statebudget.Budget, spec string, r
 	if err := j.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(j.stopWorkers)
-	if _, err := j.pick(); err != nil {
+	t.Cleanup(j.workers.stop)
+	if _, err := j.processor.pick(); err != nil {
 		t.Fatal(err)
 	}
 	return j, j.flow.lanes[0]
@@ -113,7 +113,7 @@ func TestFrontsAreUsed(t *testing.T) {
 			if err := j.step(t.Context(), []int{0}); err != nil {
 				t.Fatal(err)
 			}
-			if read := j.workers[0].records.Rows.Rows; read > 0 {
+			if read := j.workers.list[0].records.Rows.Rows; read > 0 {
 				t.Fatalf("%s: the job has processed %d records itself, before offset %d", name, read, r.Next)
 			}
 		}
@@ -137,7 +137,7 @@ func TestFrontsOfUnnest(t *testing.T) {
 			if err := j.step(t.Context(), []int{0}); err != nil {
 				t.Fatal(err)
 			}
-			own := &j.workers[0].records.Rows
+			own := &j.workers.list[0].records.Rows
 			if steps > 0 && own.Rows > 0 {
 				t.Fatalf("%d elements: the job has processed %d records itself, before offset %d", elements, own.Rows, r.Next)
 			}
@@ -155,7 +155,7 @@ func TestFewJobsReadAhead(t *testing.T) {
 	budget, rows := statebudget.New(1<<30, nil), randomRows(testenv.Rand(t), 500)
 	begins := func() (*Job, bool) {
 		j, r := readingAheadWithin(t, budget, sharedSpec, rows)
-		j.readAhead.start()
+		j.workers.readAhead.start()
 		return j, r.ahead != nil
 	}
 	var jobs []*Job
@@ -166,8 +166,8 @@ func TestFewJobsReadAhead(t *testing.T) {
 			t.Errorf("job %d of a node with two workers reads ahead: %v", i, got)
 		}
 	}
-	jobs[0].stopWorkers()
-	jobs[1].readAhead.shrink()
+	jobs[0].workers.stop()
+	jobs[1].workers.readAhead.shrink()
 	for i, want := range []bool{true, true, false} {
 		if _, got := begins(); got != want {
 			t.Errorf("after a job has ended and another one waits, new job %d reads ahead: %v", i, got)
@@ -185,19 +185,19 @@ func TestFewFrontsWhileStateIsOnDisk(t *testing.T) {
 	t.Parallel()
 	j, _ := readingAhead(t, sharedSpec, strings.Fields(strings.Repeat(`{"t":1,"k":"a"} `, 1000)))
 	fronts := func() int {
-		for j.readAhead.start(); j.readAhead.work(); {
+		for j.workers.readAhead.start(); j.workers.readAhead.work(); {
 		}
 		j.flow.crew.Wait()
-		j.readAhead.mu.Lock()
-		defer j.readAhead.mu.Unlock()
-		return j.readAhead.queued + len(j.readAhead.free)
+		j.workers.readAhead.mu.Lock()
+		defer j.workers.readAhead.mu.Unlock()
+		return j.workers.readAhead.queued + len(j.workers.readAhead.free)
 	}
 	if n := fronts(); n < minFronts {
 		t.Fatalf("%d fronts while the state is in memory", n)
 	}
-	j.readAhead.state = stateOnDisk{j.readAhead.state}
+	j.workers.readAhead.state = stateOnDisk{j.workers.readAhead.state}
 	for j.epoch.Rows.In < 500 {
-		if _, err := j.readNext(t.Context()); err != nil {
+		if _, err := j.processor.readNext(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -214,12 +214,12 @@ func TestFrontWithOldMarker(t *testing.T) {
 		rows[i] = fmt.Sprintf(`{"t":%d,"k":"a"}`, i)
 	}
 	j, r := readingAhead(t, sharedSpec, rows)
-	j.readAhead.start()
-	for j.readAhead.work() {
+	j.workers.readAhead.start()
+	for j.workers.readAhead.work() {
 	}
 	j.flow.sources.Times[0].SetMark(0, 60)
 	for !r.Finished() {
-		if err := j.process(t.Context(), []int{0}); err != nil {
+		if err := j.processor.process(t.Context(), []int{0}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -233,9 +233,9 @@ func TestStoppedFrontIsNotUsed(t *testing.T) {
 	t.Parallel()
 	spec := strings.Replace(sharedSpec, `"group_by"`, `"filter":"len(repeat(k, 500000)) > 0","group_by"`, 1)
 	j, r := readingAhead(t, spec, strings.Fields(strings.Repeat(`{"t":1,"k":"a"} `, 20)))
-	j.readAhead.cancel()
+	j.workers.readAhead.cancel()
 	for !r.Finished() {
-		if err := j.process(t.Context(), []int{0}); err != nil {
+		if err := j.processor.process(t.Context(), []int{0}); err != nil {
 			t.Fatal(err)
 		}
 	}

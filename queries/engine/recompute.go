@@ -26,21 +26,13 @@ import (
 // If records after the saved state have been deleted, counting cannot tell which results were committed. Phase 1 then
 // drops all output up to the checkpoint's watermark. Rows may be missing or incomplete, but none is written twice.
 
-// recomputeEnv is what a recomputation needs from its job.
-type recomputeEnv struct {
-	flow     *flow
+// recomputation drops the output that has been committed already, while Job.recompute replays the records.
+type recomputation struct {
 	epoch    *epochoutput.Output
 	deferral *deferral
-	commits  *committer
 	warnings *warnings
-	advance  func(context.Context) error                  // passes the watermark to all operators
-	readNext func(context.Context) (more bool, err error) // processes a few batches, if there are any
-	report   func(activity.Phase)
-}
+	status   *status
 
-// recomputation rebuilds deferred state by replaying records, in the two phases described above.
-type recomputation struct {
-	recomputeEnv
 	active bool // the operators are behind the checkpoint; otherwise the following fields mean nothing
 
 	target   checkpoint.Checkpoint // the checkpoint that the operators have to reach
@@ -51,58 +43,50 @@ type recomputation struct {
 	differs  bool                  // the counts of rejected rows differ from the checkpoint
 }
 
-// run recomputes the state up to target, the query's checkpoint, if the saved state is older. It is called after the
-// saved state has been restored.
-func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) error {
+// recompute brings the state up to the query's checkpoint, if the saved state is older. It is called after the saved
+// state has been restored.
+func (j *Job) recompute(ctx context.Context) error {
+	r, target := &j.recomputation, j.store.Saved
 	if target.Deferred == nil {
 		return nil
 	}
-	*r = recomputation{
-		recomputeEnv: r.recomputeEnv, active: true, target: target, ceiling: dataflow.MinTime, reading: true,
-	}
-	if target.Advanced != nil {
-		r.ceiling = dataflow.Time(*target.Advanced)
-	}
-	r.deferral.mustSave = true
-	r.epoch.RewindSteps(r.flow.graph.Steps(), &target) // the plan steps will count these rows again
-	if err := r.readAgainTo(ctx, &target); err != nil {
+	r.begin(target)
+	j.epoch.RewindSteps(j.flow.graph.Steps(), &target) // the plan steps will count these rows again
+	if err := j.readAgainTo(ctx, &target); err != nil {
 		return err
 	}
 	if target.Deferred.Incomplete {
-		if err := r.skipToWatermark(ctx, &target); err != nil {
+		if err := j.skipToWatermark(ctx, &target); err != nil {
 			return err
 		}
 	}
-	rows := &r.epoch.Rows
-	r.differs = rows.Late != target.Rows.Late || rows.DeadLettered != target.Rows.DeadLettered ||
-		rows.FailedPanes != target.Rows.FailedPanes
-	r.reading, r.ceiling = false, dataflow.MaxTime
+	r.endReading()
 	if r.missing() > 0 {
-		if err := r.advance(ctx); err != nil {
+		if err := j.watermarks.advanceAll(ctx); err != nil {
 			return err
 		}
 	}
 	r.end()
-	if r.deferral.isActive() && r.deferral.mustSave { // otherwise phase 2 has saved the state
-		return r.commits.commit(ctx, false)
+	if j.deferral.isActive() && j.deferral.mustSave { // otherwise phase 2 has saved the state
+		return j.commits.commit(ctx, false)
 	}
 	return nil
 }
 
 // readAgainTo rereads all partitions up to their offsets in target (phase 1).
-func (r *recomputation) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) error {
-	readers := r.flow.sources.Readers
+func (j *Job) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) error {
+	readers := j.flow.sources.Readers
 	for _, p := range readers {
 		p.Until = new(target.Sources[p.Input].Partitions[p.Partition].Offset)
 	}
 	// Do not advance the watermark if there is nothing to read: the saved state may be partway through a higher one.
 	isBehind := func(p *input.Reader) bool { return p.Next < *p.Until }
 	for more := slices.ContainsFunc(readers, isBehind); more; {
-		if err := r.advance(ctx); err != nil {
+		if err := j.watermarks.advanceAll(ctx); err != nil {
 			return err
 		}
 		var err error
-		if more, err = r.readNext(ctx); err != nil {
+		if more, err = j.processor.readNext(ctx); err != nil {
 			return err
 		}
 	}
@@ -117,19 +101,41 @@ func (r *recomputation) readAgainTo(ctx context.Context, target *checkpoint.Chec
 
 // skipToWatermark completes phase 1 if records have been deleted. It copies the event times and the counters from the
 // checkpoint, because they cannot be recomputed.
-func (r *recomputation) skipToWatermark(ctx context.Context, target *checkpoint.Checkpoint) error {
-	for source, p := range r.flow.sources.Readers {
-		r.flow.sources.SetTimes(source, &target.Sources[p.Input].Partitions[p.Partition])
+func (j *Job) skipToWatermark(ctx context.Context, target *checkpoint.Checkpoint) error {
+	for source, p := range j.flow.sources.Readers {
+		j.flow.sources.SetTimes(source, &target.Sources[p.Input].Partitions[p.Partition])
 	}
-	r.ceiling = dataflow.MaxTime
-	if err := r.advance(ctx); err != nil {
+	j.recomputation.ceiling = dataflow.MaxTime
+	if err := j.watermarks.advanceAll(ctx); err != nil {
 		return err
 	}
+	j.recomputation.copyCounts()
+	return nil
+}
+
+// begin starts phase 1.
+func (r *recomputation) begin(target checkpoint.Checkpoint) {
+	r.active, r.target, r.ceiling, r.reading = true, target, dataflow.MinTime, true
+	r.dropped, r.checksum, r.differs = 0, 0, false
+	if target.Advanced != nil {
+		r.ceiling = dataflow.Time(*target.Advanced)
+	}
+	r.deferral.mustSave = true
+}
+
+// copyCounts takes the row counts from the checkpoint, and treats all committed results as recomputed.
+func (r *recomputation) copyCounts() {
 	waiting := r.epoch.Rows.Waiting
-	r.epoch.Rows, r.dropped = target.Rows, r.dropped+r.missing()
+	r.epoch.Rows, r.dropped = r.target.Rows, r.dropped+r.missing()
 	r.epoch.Rows.Waiting = waiting
 	r.epoch.ResetSteps()
-	return nil
+}
+
+// endReading ends phase 1.
+func (r *recomputation) endReading() {
+	got, want := &r.epoch.Rows, &r.target.Rows
+	r.differs = got.Late != want.Late || got.DeadLettered != want.DeadLettered || got.FailedPanes != want.FailedPanes
+	r.reading, r.ceiling = false, dataflow.MaxTime
 }
 
 // missing returns how many of the committed results have yet to be recomputed.
@@ -184,7 +190,7 @@ func (r *recomputation) end() {
 			"a rebuild corrects that", RecomputedWarning, end))
 	}
 	r.epoch.Rows.Out += r.missing() // Rows.Out must equal the end offset of the results
-	r.report(activity.Working)
+	r.status.report(activity.Working)
 }
 
 // RecomputedWarning is the prefix of the warning that recomputed results may differ from the committed ones.

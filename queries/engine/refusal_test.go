@@ -163,7 +163,7 @@ func (f *refuser) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 		return out.Emit(b)
 	case f.forked && !f.job.flow.stateful:
 		return dataflow.ErrFull // the job undoes what all branches have done
-	case !f.job.drainer.active:
+	case !f.job.progress.draining:
 		return dataflow.ErrManyRows // the kind of ErrFull after which any job reads the records again
 	}
 	f.job.epoch.Late.Add(nil, []byte(filler))

@@ -20,14 +20,14 @@ func (j *Job) rest(ctx context.Context) error {
 	}
 	j.deferral.noteSaves()
 	if j.flow.lease.IsHeld() && j.flow.lease.ShouldYield() { // rewriting or loading the state may take long
-		j.shrinkBuffers()
+		j.buffers.shrink()
 	}
-	if due, err := j.time.Await(ctx); err == nil && due && j.changes.due() {
+	if due, err := j.changes.awaitNow(ctx); due {
 		return j.flush(ctx)
 	} else if err != nil {
 		return err
 	}
-	logTime, err := j.logTimeProgress()
+	logTime, err := j.sealer.logTimeProgress()
 	if err != nil {
 		return err
 	}
@@ -41,16 +41,17 @@ func (j *Job) rest(ctx context.Context) error {
 	case err != nil:
 		return err
 	case markers != nil,
-		!j.options.FixedEpochs && !j.epoch.Extended && j.limits.StateBytes() != j.store.Saved.StateBytes,
-		!j.options.FixedEpochs && j.downstream.lackWatermark(j.watermarks.advanced, j.commits.latest()),
-		j.state.NeedsCommit(), j.hasStaleLimitWarnings(), j.needsEmittedCommit(), j.needsRoundCommit(),
+		!j.options.FixedEpochs && !j.epoch.Extended && j.state.Limits.StateBytes() != j.store.Saved.StateBytes,
+		!j.options.FixedEpochs && j.downstream.LackWatermark(j.progress.advanced, j.store.LastEpoch()),
+		j.state.NeedsCommit(j.progress.isBehind()), j.warnings.areStale(j.store.Saved.Warnings),
+		j.needsEmittedCommit(), j.alignment.needsCommit(),
 		j.catchUp.EndedAfter(&j.store.Saved), logTime.Follows && logTime != j.store.Saved.LogTime:
 		return j.commits.commit(ctx, false)
 	case j.quiet.needsCommit():
 		return j.quiet.endEpoch(ctx)
-	case j.keyed.CanFill():
+	case j.state.Keyed.CanFill():
 		j.status.report(activity.Resting)
-		return j.keyed.Fill()
+		return j.state.Keyed.Fill()
 	}
 	return j.wait(ctx)
 }
@@ -59,18 +60,9 @@ func (j *Job) rest(ctx context.Context) error {
 // Downstream queries rely on that record, as does a SELECT that waits for the view. It also determines the reported age
 // of a result that follows cuts.
 func (j *Job) needsEmittedCommit() bool {
-	needed := j.downstream.exist || j.cuts != nil || !j.options.FixedEpochs
-	return needed && (j.store.Saved.Draining || !j.holdsOutput() && j.store.Saved.HoldsChanges())
+	needed := j.downstream.Exist || j.alignment.follower != nil || !j.options.FixedEpochs
+	return needed && (j.store.Saved.Draining || !j.alignment.holdsOutput() && j.store.Saved.HoldsChanges())
 }
-
-// holdsOutput reports whether the job has read records whose effect may be missing from the results of the last
-// complete round.
-func (j *Job) holdsOutput() bool {
-	return j.changes.held() || j.scope.Stream && j.catchUp.IsBetweenCuts()
-}
-
-// needsRoundCommit reports whether a round has ended since the last epoch commit.
-func (j *Job) needsRoundCommit() bool { return j.rounds.EndedAfter(j.store.Latest()) }
 
 // maxAwaited is how many partitions a job waits for, because one select has at most 65,536 cases. It polls the others.
 const maxAwaited = 65_000
@@ -78,13 +70,13 @@ const maxAwaited = 65_000
 // wait blocks until the job may have work: a record or a cut has arrived, the pause between epochs is over, a partition
 // may have become idle, or changes are due. It also returns if a source topic is gone or ctx ends.
 func (j *Job) wait(ctx context.Context) error {
-	if err := j.limits.Check(); err != nil { // windows may have closed since the last step
+	if err := j.state.Limits.Check(); err != nil { // windows may have closed since the last step
 		return err
 	}
 	if err := j.topicWatch.CheckTopics(); err != nil {
 		return err
 	}
-	if err := j.checkTables(); err != nil { // an enum's labels can be reordered without any row changing
+	if err := checkTables(&j.tableWatch); err != nil { // an enum's labels can be reordered without any row changing
 		return err
 	}
 	news, check, arrived, err := j.wakeups(ctx)
@@ -94,14 +86,14 @@ func (j *Job) wait(ctx context.Context) error {
 	if len(news) > maxAwaited {
 		news, check = news[:maxAwaited], j.clock.After(j.options.EpochInterval)
 	}
-	j.shrinkBuffers()
+	j.buffers.shrink()
 	j.status.report(activity.Resting)
 	defer j.status.report(activity.Working)
 	const woken = 0
 	idle, logTime, writers := j.eventTime.Timers()
 	events := slices.Grow([]any{
-		woken: j.turn.woken(), ctx.Done(), check, idle, logTime, writers, j.downstream.first,
-		j.changes.timer(), j.time.Timer(), j.quiet.timer(), j.account.Pressure(),
+		woken: j.turn.woken(), ctx.Done(), check, idle, logTime, writers, j.downstream.First,
+		j.changes.timer(), j.changes.now.Timer(), j.quiet.timer(), j.flow.account.Pressure(),
 	}, len(news))
 	for _, changed := range news {
 		events = append(events, changed)
@@ -142,7 +134,7 @@ func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
 		if r.Finished() || r.HeldBack || j.catchUp.HoldsBack(i) {
 			continue
 		}
-		grown, err := j.topics.Wait(r.Topic, r.Partition, r.Next)
+		grown, err := j.flow.topics.Wait(r.Topic, r.Partition, r.Next)
 		if err != nil {
 			return nil, fmt.Errorf("wait for %s: %w", r, err)
 		}

@@ -60,10 +60,7 @@ func RunScratch(
 	ctx context.Context, c Config, topics bus.TopicReader, out Output,
 ) (last checkpoint.Checkpoint, err error) {
 	s := &scratch{TopicReader: topics, output: out, next: map[string]log.Offset{}}
-	s.now = func() int64 { return c.Clock.Now().UnixMilli() }
-	if c.NowMs != nil {
-		s.now = func() int64 { return *c.NowMs }
-	}
+	s.clock, s.nowMs = c.Clock, c.NowMs
 	c.ID, c.Owner, c.Topics, c.Docs, c.Transient = scratchID, scratchID, s, s, true
 	err = runRecovered(ctx, c, out.Steps)
 	if errors.Is(err, errOutputFailed) {
@@ -100,7 +97,8 @@ type scratch struct {
 	output Output
 	doc    bus.Doc
 	next   map[string]log.Offset // end offsets of the job's output and state logs
-	now    func() int64          // returns the value of now()
+	clock  bus.Clock
+	nowMs  *int64 // the value of now(); nil for the time of clock
 
 	outputErr error // the cause of errOutputFailed
 }
@@ -141,7 +139,10 @@ func (s *scratch) Quiet(
 
 // LogTimes implements bus.Topics. It returns only the value of now(), which a scratch run asks for at its start.
 func (s *scratch) LogTimes(context.Context, string, int64) ([]bus.PartitionTime, error) {
-	return []bus.PartitionTime{{LogMs: s.now()}}, nil
+	if s.nowMs != nil {
+		return []bus.PartitionTime{{LogMs: *s.nowMs}}, nil
+	}
+	return []bus.PartitionTime{{LogMs: s.clock.Now().UnixMilli()}}, nil
 }
 
 // OffsetAtTime implements bus.Topics. It is a stub, because scratch runs never start at a timestamp.

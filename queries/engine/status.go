@@ -7,8 +7,9 @@ import (
 	"leat/dataflow"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/eventtime"
+	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/epochstore"
 	"leat/queries/engine/internal/input"
-	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
 )
 
@@ -23,25 +24,18 @@ import (
 // minHoldMs is the minimum lag in event time at which a partition is reported as holding back the watermark.
 const minHoldMs = int64(time.Minute / time.Millisecond)
 
-// statusEnv is what the status needs from its job.
-type statusEnv struct {
-	send      func(activity.Activity) // Config.Report; may be nil
-	plan      *plan.Plan
-	flow      *flow
-	eventTime *eventtime.Tracker
-	rows      *checkpoint.RowCounts  // the query's row counts, including the current epoch
-	saved     *checkpoint.Checkpoint // points to the last durable checkpoint
-
-	skipped         func() *checkpoint.Checkpoint // returns the checkpoint whose commit was skipped, or nil
-	cutWait         func() activity.CutWait
-	held            func() bool  // the operators hold back changes
-	emitsEarly      func() bool  // rows lead to results before the watermark has passed them
-	releasableBytes func() int64 // size of the state that waits for the watermark
-}
-
 // status builds the activity reports of a job. Only the job's goroutine uses it.
 type status struct {
-	statusEnv
+	// send is Config.Report, and may be nil. It is a callback because the runner, which shows the reports, imports this
+	// package.
+	send      func(activity.Activity)
+	flow      *flow
+	epoch     *epochoutput.Output
+	store     *epochstore.Store
+	eventTime *eventtime.Tracker
+	changes   *changes
+	alignment *alignment
+
 	settled settledEpochs
 }
 
@@ -50,10 +44,10 @@ func (s *status) report(phase activity.Phase) {
 	if s.send == nil {
 		return
 	}
-	s.settled.update(s.saved.Epoch, phase == activity.Resting && !s.held())
-	a := activity.Activity{Phase: phase, Live: checkpoint.Live{Settled: s.settled.last, Unsaved: s.skipped()}}
+	s.settled.update(s.store.Saved.Epoch, phase == activity.Resting && !s.changes.held())
+	a := activity.Activity{Phase: phase, Live: checkpoint.Live{Settled: s.settled.last, Unsaved: s.store.Skipped}}
 	if phase > activity.Restoring {
-		a.Hold, a.Cut = s.hold(), s.cutWait()
+		a.Hold, a.Cut = s.hold(), s.alignment.follower.Wait()
 	}
 	if phase == activity.Resting && a.Hold.Topic == "" {
 		a.Lull = s.lull()
@@ -74,10 +68,10 @@ func (s *status) reportChange(change string) {
 // result is zero if no rows wait.
 func (s *status) lull() activity.Lull {
 	w := s.flow.sources.LowestByEvents()
-	waits, span := s.plan.Waits()
+	waits, span := s.flow.plan.Waits()
 	// A query that reads another query reports nothing here, because the remedy lies in the upstream query.
-	if w == dataflow.MinTime || !waits || s.emitsEarly() || s.eventTime.AdvancesWhenIdle() ||
-		s.plan.FollowsLogTime() || s.releasableBytes() == 0 || s.plan.Reads() != nil {
+	if w == dataflow.MinTime || !waits || s.changes.emitsEarly() || s.eventTime.AdvancesWhenIdle() ||
+		s.flow.plan.FollowsLogTime() || s.flow.built.ReleasableBytes() == 0 || s.flow.plan.Reads() != nil {
 		return activity.Lull{}
 	}
 	if slices.ContainsFunc(s.flow.sources.Readers, func(r *input.Reader) bool { return r.Withheld }) {
@@ -85,7 +79,7 @@ func (s *status) lull() activity.Lull {
 	}
 	return activity.Lull{
 		Waits: true, Watermark: w, Due: s.flow.sources.HighestWatermark().Plus(span), Idle: s.eventTime.AllIdle(),
-		NoRows: s.rows.Out == 0,
+		NoRows: s.epoch.Rows.Out == 0,
 	}
 }
 
@@ -113,11 +107,11 @@ func (s *status) hold() (h activity.Hold) {
 	}
 	h.Stops = slices.ContainsFunc(s.flow.sources.Readers, func(r *input.Reader) bool { return r.HeldBack })
 	span := minHoldMs
-	if w := s.plan.Window; w != nil {
+	if w := s.flow.plan.Window; w != nil {
 		span = max(span, w.LongestMs(), w.TTLMs)
 	}
 	behind := h.IdleMs == 0 && highest.Minus(span) > lowest
-	if h.Stops || behind && !s.emitsEarly() && s.releasableBytes() > 0 {
+	if h.Stops || behind && !s.changes.emitsEarly() && s.flow.built.ReleasableBytes() > 0 {
 		return h
 	}
 	return activity.Hold{}

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -84,14 +83,4 @@ func (t *turn) woken() <-chan struct{} {
 		return nil
 	}
 	return t.turns.Woken()
-}
-
-// flushCaughtUp ends the epoch of a job that has read all available records, or has reached a cut. It then starts the
-// pause before the next epoch, unless the cut belongs to a pinned moment and another pinned moment is waiting.
-func (j *Job) flushCaughtUp(ctx context.Context) error {
-	err := j.flush(ctx)
-	if !j.cuts.HasNextMoment() {
-		j.turn.reserve()
-	}
-	return err
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/queries/engine/internal/state"
 	"leat/queries/output"
 	"leat/queries/plan/sample"
 	"leat/queries/spec"
@@ -29,7 +30,9 @@ func withWarning(all spec.Warnings, text string) spec.Warnings {
 
 // warnings collects the warnings of a job for its checkpoints.
 type warnings struct {
-	flow    *flow
+	flow   *flow
+	limits *state.Limits
+
 	notices []string // permanent warnings raised by the job itself
 }
 
@@ -40,6 +43,7 @@ func (w *warnings) notice(text string) { w.notices = append(w.notices, text) }
 func (w *warnings) record(next, last *checkpoint.Checkpoint) {
 	lasting, pending := w.flow.graph.Warnings()
 	next.Warnings, next.Pending = w.withPending(last, w.lasting(last, lasting), pending)
+	next.Warnings = w.withLimitWarnings(next.Warnings)
 }
 
 // withPending merges the operators' pending warnings, which later records may resolve, with the permanent warnings in
@@ -91,19 +95,18 @@ func (w *warnings) lasting(last *checkpoint.Checkpoint, ofOperators []string) sp
 }
 
 // withLimitWarnings replaces the state limit warnings in the list with the ones that apply now.
-func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
+func (w *warnings) withLimitWarnings(all spec.Warnings) spec.Warnings {
 	if slices.ContainsFunc(all, checkpoint.IsLimitWarning) {
 		all = slices.DeleteFunc(slices.Clone(all), checkpoint.IsLimitWarning)
 	}
-	for _, text := range j.limits.Warnings() {
+	for _, text := range w.limits.Warnings() {
 		all = withWarning(all, text)
 	}
 	return all
 }
 
-// hasStaleLimitWarnings reports whether the checkpoint has outdated state limit warnings, as after the query's limits
-// have been edited.
-func (j *Job) hasStaleLimitWarnings() bool {
-	saved := j.store.Saved.Warnings
-	return !j.options.FixedEpochs && !slices.Equal(saved, j.withLimitWarnings(saved))
+// areStale reports whether the list saved has outdated state limit warnings, as after the query's limits have been
+// edited.
+func (w *warnings) areStale(saved spec.Warnings) bool {
+	return !w.flow.options.FixedEpochs && !slices.Equal(saved, w.withLimitWarnings(saved))
 }

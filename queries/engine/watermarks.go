@@ -6,7 +6,6 @@ import (
 	"leat/dataflow"
 	"leat/queries/engine/internal/epochoutput"
 	"leat/queries/engine/internal/state"
-	"leat/queries/stored/checkpoint"
 )
 
 // The operators get the watermark of the sources after each step. During a backlog they may get it later, see
@@ -18,35 +17,30 @@ import (
 //  2. A watermark counts as advanced only when the operators have emitted all rows that it releases, which may take
 //     several epochs.
 
-// watermarksEnv is what watermarks need from their job.
-type watermarksEnv struct {
-	flow     *flow
-	epoch    *epochoutput.Output
-	changes  *changes
-	limits   *state.Limits
-	deferral *deferral
-	drainer  *drainer
-	ceiling  func() dataflow.Time // the highest watermark that the operators may get
-}
-
 // watermarks passes the watermark of the sources to the operators.
 type watermarks struct {
-	watermarksEnv
-	advanced      dataflow.Time  // the last watermark whose output is fully emitted
-	advancedApart dataflow.Time  // likewise for the inputs marked plan.Source.Apart
-	joined        dataflow.Time  // the joins' watermark, if it is ahead of advanced
+	flow          *flow
+	epoch         *epochoutput.Output
+	limits        *state.Limits
+	progress      *progress
+	changes       *changes
+	deferral      *deferral
+	recomputation *recomputation
+	drainer       *drainer
+
+	advancedApart dataflow.Time  // like progress.advanced, for the inputs marked plan.Source.Apart
+	joined        dataflow.Time  // the joins' watermark, if it is ahead of progress.advanced
 	coalesced     coalescedSteps // work done since the operators last got a watermark
-	mustPair      bool           // a join may have rows to pair, so pass the watermark even if it has not moved
 }
 
 // reset prepares m for newly built operators, which have not received a watermark yet.
 func (m *watermarks) reset() {
-	m.advanced, m.advancedApart, m.joined = dataflow.MinTime, dataflow.MinTime, dataflow.MinTime
+	m.progress.advanced, m.advancedApart, m.joined = dataflow.MinTime, dataflow.MinTime, dataflow.MinTime
 	m.noteRows()
 }
 
 // noteRows records that the operators have received rows, which a join may have to pair.
-func (m *watermarks) noteRows() { m.mustPair = m.flow.plan.PairsOnArrival }
+func (m *watermarks) noteRows() { m.progress.mustPair = m.flow.plan.PairsOnArrival }
 
 // advance passes the watermark to the operators, and commits as many epochs as their output needs. Idle markers
 // committed with those epochs may raise the watermark further. At the end of a bounded run the watermark is MaxTime.
@@ -61,9 +55,9 @@ func (m *watermarks) advance(ctx context.Context) error {
 func (m *watermarks) advanceAll(ctx context.Context) error {
 	m.coalesced = coalescedSteps{}
 	for {
-		w := min(m.flow.sources.Watermark(), m.ceiling())
+		w := min(m.flow.sources.Watermark(), m.recomputation.watermarkCeiling())
 		apart := max(m.advancedApart, m.flow.sources.WatermarkApart())
-		if w <= m.advanced && apart == m.advancedApart && !m.mustPair {
+		if w <= m.progress.advanced && apart == m.advancedApart && !m.progress.mustPair {
 			break
 		}
 		m.flow.graph.SetApart(apart)
@@ -75,7 +69,7 @@ func (m *watermarks) advanceAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		m.advanced, m.advancedApart, m.mustPair = w, apart, false
+		m.progress.advanced, m.advancedApart, m.progress.mustPair = w, apart, false
 	}
 	m.limits.NoteWatermark()
 	return nil
@@ -91,13 +85,4 @@ func (j *Job) followLogTime(ctx context.Context) (moved bool, err error) {
 		j.deferral.mustSave = true // a recomputation could not derive these idle markers from the records
 	}
 	return moved, err
-}
-
-// logTimeProgress returns the value for Checkpoint.LogTime, which only downstream queries need. The result is zero
-// until the operators have processed the current watermark.
-func (j *Job) logTimeProgress() (checkpoint.LogTimeProgress, error) {
-	if !j.downstream.waitForWatermark() || j.drainer.active || j.watermarks.advanced < j.flow.sources.Watermark() {
-		return checkpoint.LogTimeProgress{}, nil
-	}
-	return j.eventTime.LogTimeProgress()
 }

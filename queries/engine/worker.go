@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"sync"
 
 	"leat/dataflow"
 	"leat/internal/fault"
@@ -44,6 +45,43 @@ type stepQuota struct {
 // less for each other; with fewer, the watermark moves more often. Only one batch is processed while other partitions
 // are waiting, because the further a partition gets ahead of them, the more windows are open.
 const batchesPerStep = 4
+
+// workers holds what runs on other goroutines than the job's: the workers of a step, and the read-ahead.
+type workers struct {
+	flow *flow
+
+	list      []*worker  // grows on demand, one per concurrently processed partition
+	readAhead *readAhead // replaced together with the operators; nil until they have been built
+}
+
+// run processes the sources concurrently. It returns when all are done, with the error that failureOf chooses.
+func (s *workers) run(ctx context.Context, sources []int, quota stepQuota) error {
+	for len(s.list) < len(sources) {
+		s.list = append(s.list, &worker{flow: s.flow, output: s.flow.newOutputBuffer(s.flow.graph)})
+	}
+	var others sync.WaitGroup
+	for i, source := range sources {
+		w := s.list[i]
+		w.source, w.quota = source, quota
+		w.output.SetConcurrency(len(sources))
+		if i > 0 {
+			others.Go(func() { w.run(ctx) })
+		}
+	}
+	s.list[0].run(ctx)
+	others.Wait()
+	return failureOf(s.list[:len(sources)])
+}
+
+// areReadingAhead reports whether any partition is being read ahead.
+func (s *workers) areReadingAhead() bool { return len(s.readAhead.active) > 0 }
+
+// stop returns when no other goroutine works with the operators or the readers.
+func (s *workers) stop() {
+	if s.readAhead != nil {
+		s.readAhead.stop()
+	}
+}
 
 // failureOf returns the error of the first worker that has failed by itself, rather than been interrupted by another.
 // The caller decides from that error whether the job can be retried.

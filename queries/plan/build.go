@@ -62,6 +62,17 @@ type Pipeline struct {
 	stateful []statecompat.StatefulNode
 }
 
+// ReleasableBytes returns the size of the state that a later watermark can release. It includes the caches of the
+// operators, because those count against the limits too.
+func (p *Pipeline) ReleasableBytes() int64 {
+	_, held := p.Graph.Cached()
+	held += p.Graph.StateBytes()
+	for _, node := range p.Endless {
+		held -= p.Graph.StateBytesOf(node) + p.Graph.UnflushedOf(node)
+	}
+	return held
+}
+
 // Origin identifies the stage of a step. Dead letters and late rows are labelled with it.
 type Origin struct {
 	Stage   string   // "" for the query itself, and for an implicit stage

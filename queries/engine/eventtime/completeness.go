@@ -9,9 +9,9 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/internal/cuts"
 	"leat/queries/plan"
 	"leat/queries/source/mirrors"
-	"leat/queries/spec"
 	"leat/queries/stored/checkpoint"
 	"leat/queries/stored/moments"
 )
@@ -82,26 +82,25 @@ func (c completeness) minus(ms int64) completeness {
 // timeSources holds one timeSource for each input of a query, in plan order.
 type timeSources []timeSource
 
-// timeSourceEnv holds the dependencies that a job's timeSources share.
-type timeSourceEnv struct {
-	topics   bus.Topics
-	finder   *moments.Finder
-	clock    bus.Clock
-	mirrors  *mirrors.Reader
-	writers  Writers                       // finds upstream queries; nil if there are none
-	cutClock func(*plan.Source) (ms int64) // returns the source database's time at an input's current cut
+// timeSourceFactory creates timeSources, and holds the dependencies that they share.
+type timeSourceFactory struct {
+	topics  bus.Topics
+	finder  *moments.Finder
+	clock   bus.Clock
+	mirrors *mirrors.Reader
+	writers Writers        // finds upstream queries; nil if there are none
+	cuts    *cuts.Follower // nil if the job follows no cuts
 }
 
 // open returns a timeSource for each of the given inputs, which belong to the job's plan or to an upstream query.
-func (e *timeSourceEnv) open(sources []plan.Source) (list timeSources) {
+func (e *timeSourceFactory) open(sources []plan.Source) (list timeSources) {
 	for i := range sources {
 		s := &sources[i]
 		own := topicTime{topics: e.topics, topic: s.Topic, bounded: s.UntilEnd}
-		cutClock := func() int64 { return e.cutClock(s) }
 		switch topic, _ := e.topics.Topic(s.Topic); {
 		case topic.Owned:
 			list = append(list, &sourceTime{
-				topics: e.topics, finder: e.finder, clock: e.clock, topic: topic, cutClock: cutClock,
+				topics: e.topics, finder: e.finder, clock: e.clock, topic: topic, cuts: e.cuts, input: s,
 			})
 		case topic.Mirrored:
 			list = append(list, &mirrorTime{
@@ -110,10 +109,7 @@ func (e *timeSourceEnv) open(sources []plan.Source) (list timeSources) {
 		case s.Writer == nil || e.writers == nil:
 			list = append(list, &own)
 		default:
-			list = append(list, &queryTime{
-				results: own, writers: e.writers, writer: s.Writer, open: e.open, cutClock: cutClock,
-				reached: dataflow.MinTime,
-			})
+			list = append(list, &queryTime{factory: e, input: s, results: own, reached: dataflow.MinTime})
 		}
 	}
 	return list
@@ -205,15 +201,13 @@ func (t *topicTime) appendTime(partition int32, startOffset log.Offset) (dataflo
 //  2. A newer time never replaces a pending one. This guarantees progress even if the results keep growing.
 type queryTime struct {
 	results topicTime
-	writers Writers
-	writer  *spec.Writer
-	open    func([]plan.Source) timeSources
-	sources timeSources // the upstream query's inputs; nil until they are first needed
+	factory *timeSourceFactory
+	input   *plan.Source // the input that reads the results
+	sources timeSources  // the upstream query's inputs; nil until they are first needed
 
 	ofWatermark bool // if true, completeUpTo returns the results' watermark instead of a time for now()
 
-	cutClock func() (ms int64) // returns the source database's time at the cut that the job is reading
-	reached  dataflow.Time
+	reached dataflow.Time
 	// pending holds a computed time and an offset in the results. The time is not reported until the job has read up to
 	// that offset. pending may be nil.
 	pending *watermarkBound
@@ -224,13 +218,13 @@ func (q *queryTime) completeUpTo(
 ) (completeness, error) {
 	c, err := q.ofWriter(ctx, wanted)
 	if err != nil {
-		return c, fmt.Errorf("ask how far query %q is: %w", q.writer.Name, err)
+		return c, fmt.Errorf("ask how far query %q is: %w", q.input.Writer.Name, err)
 	}
 	results, err := q.results.topics.Partition(q.results.topic, 0)
 	if err != nil {
-		return c, fmt.Errorf("look at the results of query %q: %w", q.writer.Name, err)
+		return c, fmt.Errorf("look at the results of query %q: %w", q.input.Writer.Name, err)
 	}
-	if ms := q.cutClock(); ms > 0 {
+	if ms := q.factory.cuts.ClockOf(q.input); ms > 0 {
 		q.reached = max(q.reached, dataflow.Time(ms))
 	}
 	if p := q.pending; p != nil && at[0].Next >= p.from {
@@ -246,14 +240,19 @@ func (q *queryTime) completeUpTo(
 
 // ofWriter returns the time up to which the upstream query's results are complete, as of its latest checkpoint.
 func (q *queryTime) ofWriter(ctx context.Context, wanted dataflow.Time) (completeness, error) {
-	sources, f, err := q.writers.Progress(ctx, q.writer)
+	sources, f, err := q.factory.writers.Progress(ctx, q.input.Writer)
 	switch {
 	case err != nil:
 		return completeness{}, err
 	case f.Completed && !q.ofWatermark:
 		return q.results.completeUpTo(ctx, []checkpoint.Position{{Finished: true}}, wanted)
-	case q.sources == nil:
-		q.sources = q.open(sources)
+	case q.sources != nil:
+	case q.ofWatermark:
+		for i := range sources {
+			q.sources = append(q.sources, q.factory.watermarkOf(&sources[i]))
+		}
+	default:
+		q.sources = q.factory.open(sources)
 	}
 	if q.ofWatermark {
 		return q.watermarkAt(ctx, &f, wanted)

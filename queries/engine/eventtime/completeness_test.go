@@ -33,16 +33,19 @@ func newReadQuery(t *testing.T) *readQuery {
 		querytest.Append(t, q.Bus, 0, "{}")
 	}
 	q.SetTime(1000)
+	results := &plan.Source{}
+	results.Writer = &spec.Writer{Name: "w"}
 	q.time = &queryTime{
-		results: topicTime{topics: q.Bus, topic: "results"}, writers: q, writer: &spec.Writer{Name: "w"},
-		open:     func([]plan.Source) timeSources { return timeSources{&topicTime{topics: q.Bus, topic: "in"}} },
-		cutClock: func() int64 { return 0 }, reached: dataflow.MinTime,
+		results: topicTime{topics: q.Bus, topic: "results"}, input: results,
+		factory: &timeSourceFactory{topics: q.Bus, writers: q}, reached: dataflow.MinTime,
 	}
 	return q
 }
 
 func (q *readQuery) Progress(context.Context, *spec.Writer) ([]plan.Source, checkpoint.Frontier, error) {
-	return nil, q.saved.Frontier(), nil
+	var in plan.Source
+	in.Topic = "in"
+	return []plan.Source{in}, q.saved.Frontier(), nil
 }
 
 // commit appends one result, and sets the writer's progress in its source to at.

@@ -10,6 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/plan"
 	"leat/queries/source/mirrors"
 	"leat/queries/stored/checkpoint"
 )
@@ -39,10 +40,12 @@ const (
 // idleDetector finds idle partitions.
 type idleDetector struct {
 	*timedSources
-	topics   bus.Topics
-	clock    bus.Clock
-	mirrors  *mirrors.Reader
-	openedMs int64 // when the partition readers were created
+	topics     bus.Topics
+	clock      bus.Clock
+	mirrors    *mirrors.Reader
+	downstream *Downstream
+	built      *plan.Pipeline
+	openedMs   int64 // when the partition readers were created
 	// stateful is true if the operators keep state, or another query reads the results. Otherwise nothing waits for a
 	// watermark.
 	stateful  bool

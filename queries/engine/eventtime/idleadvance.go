@@ -18,9 +18,13 @@ import (
 // Event time advances in increments of at least one idle timeout. It advances only while a higher watermark would free
 // state, or a downstream query depends on the watermark.
 type idleAdvance struct {
-	holds func() bool
-	ms    int64     // how long all partitions have been idle, as of the last measurement
-	next  time.Time // when to measure the idle time again
+	ms   int64     // how long all partitions have been idle, as of the last measurement
+	next time.Time // when to measure the idle time again
+}
+
+// needsWatermark reports whether a downstream query depends on the watermark, or a higher one would free state.
+func (d *idleDetector) needsWatermark() bool {
+	return d.downstream.WaitForWatermark() || d.built.ReleasableBytes() > 0
 }
 
 // reset restarts the measurement of idle time. It is called when any partition is active.
@@ -39,7 +43,7 @@ func (s *idleAdvance) watermark(ctx context.Context, d *idleDetector) (dataflow.
 	if !s.applies(d) {
 		return dataflow.MinTime, nil
 	}
-	if now := d.clock.Now(); !now.Before(s.next) && s.holds() {
+	if now := d.clock.Now(); !now.Before(s.next) && d.needsWatermark() {
 		if err := s.measure(ctx, d, now); err != nil {
 			return dataflow.MinTime, err
 		}
@@ -88,7 +92,7 @@ func (s *idleAdvance) measure(ctx context.Context, d *idleDetector, now time.Tim
 }
 
 func (s *idleAdvance) timer(d *idleDetector) <-chan time.Time {
-	if !s.applies(d) || !s.holds() {
+	if !s.applies(d) || !d.needsWatermark() {
 		return nil
 	}
 	return d.clock.After(max(minIdleCheck, s.next.Sub(d.clock.Now())))

@@ -32,7 +32,7 @@ type logTimeFollower struct {
 	plan      *plan.Plan
 	clock     bus.Clock
 	sources   *timedSources
-	operators waitingOperators
+	operators *dataflow.Graph
 	stateful  bool
 	// inputs holds a watermarkSource for each input in Plan.Sources. An element is nil if that input's watermark cannot
 	// advance with the log time, and the slice is nil if no input's can.
@@ -55,12 +55,12 @@ type watermarkSource interface {
 		list []watermarkBound, clock dataflow.Time, err error)
 }
 
-func newLogTimeFollower(c *Config, of *timedSources, operators waitingOperators, stateful bool) logTimeFollower {
+func newLogTimeFollower(c *Config, of *timedSources, operators *dataflow.Graph, stateful bool) logTimeFollower {
 	f := logTimeFollower{plan: c.Plan, clock: c.Clock, sources: of, operators: operators, stateful: stateful}
-	env := timeSourceEnv{topics: c.Topics, writers: c.Writers}
+	factory := timeSourceFactory{topics: c.Topics, writers: c.Writers}
 	for i := range c.Plan.Sources {
 		s := &c.Plan.Sources[i]
-		readsStream := s.Writer != nil && !s.Writer.Table && env.writers != nil
+		readsStream := s.Writer != nil && !s.Writer.Table && factory.writers != nil
 		if s.Apart || s.UntilEnd || !s.FollowsLogTime() && !readsStream {
 			continue
 		}
@@ -68,7 +68,7 @@ func newLogTimeFollower(c *Config, of *timedSources, operators waitingOperators,
 			f.inputs = make([]watermarkSource, len(c.Plan.Sources))
 			f.bounds = slices.Repeat([]watermarkBound{{watermark: dataflow.MinTime}}, len(of.timed))
 		}
-		f.inputs[i] = env.watermarkOf(s)
+		f.inputs[i] = factory.watermarkOf(s)
 	}
 	return f
 }

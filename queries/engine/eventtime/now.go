@@ -8,6 +8,8 @@ import (
 
 	"leat/dataflow"
 	"leat/log/bus"
+	"leat/queries/engine/internal/cuts"
+	"leat/queries/engine/internal/input"
 	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
 )
@@ -25,15 +27,6 @@ import (
 //  1. now() never decreases, and moves only to a time that all inputs have confirmed.
 //  2. NowKeeper.Settled never exceeds now(). Settled is the time up to which the operators have emitted all changes.
 
-// timeEnv is what a NowKeeper needs from its job.
-type timeEnv struct {
-	operators timedOperators                 // the operators that depend on now(); nil if there are none
-	sources   timeSources                    // the inputs from which now() is derived; nil if now() is fixed or unused
-	positions func() [][]checkpoint.Position // returns how far the job has read each source
-	noteDue   func()                         // called when now() has advanced enough to emit a pending row
-	clock     bus.Clock
-}
-
 // timedOperators is the part of dataflow.Graph that depends on now().
 type timedOperators interface {
 	SetNow(dataflow.Now)
@@ -43,7 +36,10 @@ type timedOperators interface {
 // NowKeeper maintains the value of now(). The zero value serves a query that does not use now().
 type NowKeeper struct {
 	dataflow.Now
-	env timeEnv
+	operators timedOperators // the operators that depend on now(); nil if there are none
+	sources   timeSources    // the inputs from which now() is derived; nil if now() is fixed or unused
+	readers   *input.Sources // how far the job has read each input
+	clock     bus.Clock
 	// backoffUntil is the end of the pause after a failed poll of the inputs. During the pause, Follow does nothing, but
 	// Await still polls.
 	backoffUntil time.Time
@@ -51,22 +47,22 @@ type NowKeeper struct {
 }
 
 // NewNowKeeper returns a NowKeeper for operators that use now(). If saved is not nil, now() resumes from that
-// checkpointed value. The keeper calls noteDue when now() reaches the timestamp at which a pending row can be emitted.
-func (t *Tracker) NewNowKeeper(operators timedOperators, saved *checkpoint.NowProgress, noteDue func()) NowKeeper {
+// checkpointed value. at has the current cut, and is nil if the job follows no cuts.
+func (t *Tracker) NewNowKeeper(graph *dataflow.Graph, saved *checkpoint.NowProgress, at *cuts.Follower) NowKeeper {
 	c := &t.config
-	env := timeEnv{operators: operators, positions: t.sources.Positions, clock: c.Clock, noteDue: noteDue}
+	k := NowKeeper{operators: graph, readers: t.sources.Sources, clock: c.Clock}
 	if !hasFixedTime(c.Plan, c.Transient) {
-		of := timeSourceEnv{
-			topics: c.Topics, finder: c.Finder, clock: c.Clock, writers: c.Writers, mirrors: c.Mirrors, cutClock: c.CutClock,
+		factory := timeSourceFactory{
+			topics: c.Topics, finder: c.Finder, clock: c.Clock, writers: c.Writers, mirrors: c.Mirrors, cuts: at,
 		}
-		env.sources = of.open(c.Plan.Sources)
+		k.sources = factory.open(c.Plan.Sources)
 	}
-	now := dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}
+	k.Now = dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}
 	if saved != nil {
-		now = dataflow.Now{Time: saved.Time, Settled: saved.Settled, Fixed: c.Transient}
+		k.Now = dataflow.Now{Time: saved.Time, Settled: saved.Settled, Fixed: c.Transient}
 	}
-	operators.SetNow(now)
-	return NowKeeper{Now: now, env: env}
+	graph.SetNow(k.Now)
+	return k
 }
 
 // hasFixedTime reports whether now() does not move during a run.
@@ -79,51 +75,48 @@ func hasFixedTime(p *plan.Plan, transient bool) bool {
 func (k *NowKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataflow.Time, err error) {
 	var all completeness
 	answered, err := askSources(ctx, func(ctx context.Context) (err error) {
-		all, err = k.env.sources.completeUpTo(ctx, k.env.positions(), wanted)
+		all, err = k.sources.completeUpTo(ctx, k.readers.Positions(), wanted)
 		return err
 	})
 	if !answered {
-		k.backoffUntil = k.env.clock.Now().Add(sourceTimeout)
+		k.backoffUntil = k.clock.Now().Add(sourceTimeout)
 		return dataflow.MinTime, err
 	}
 	k.Time, k.backoffUntil = max(k.Time, all.time), time.Time{}
 	return all.clock, nil
 }
 
-// Follow advances now(). It is called before changes are emitted.
-func (k *NowKeeper) Follow(ctx context.Context) error {
-	if k.env.sources == nil || !k.backoffUntil.IsZero() && k.env.clock.Now().Before(k.backoffUntil) {
-		return nil
+// Follow advances now(), and reports whether a pending row is then due. It is called before changes are emitted.
+func (k *NowKeeper) Follow(ctx context.Context) (isDue bool, err error) {
+	if k.sources == nil || !k.backoffUntil.IsZero() && k.clock.Now().Before(k.backoffUntil) {
+		return false, nil
 	}
 	if _, err := k.ask(ctx, dataflow.MinTime); err != nil {
-		return err
+		return false, err
 	}
-	_, err := k.pass()
-	return err
+	due, err := k.pass()
+	return err == nil && due <= k.Time, err
 }
 
 // pass gives the value of now() to the operators, and returns the earliest timestamp at which a pending row can be
-// emitted. If now() has reached that timestamp, pass calls noteDue.
+// emitted.
 func (k *NowKeeper) pass() (due dataflow.Time, err error) {
-	k.env.operators.SetNow(k.Now)
-	if due, err = k.env.operators.Due(); err == nil && due <= k.Time {
-		k.env.noteDue()
-	}
-	return due, err
+	k.operators.SetNow(k.Now)
+	return k.operators.Due()
 }
 
 // Settle records that the operators have emitted all changes up to the current now().
 func (k *NowKeeper) Settle() {
-	if k.env.sources != nil {
+	if k.sources != nil {
 		k.Settled = k.Time
-		k.env.operators.SetNow(k.Now)
+		k.operators.SetNow(k.Now)
 	}
 }
 
 // Limit returns the current now(), up to which the results are valid. It returns MaxTime if the query does not use
 // now().
 func (k *NowKeeper) Limit() dataflow.Time {
-	if k.env.operators == nil {
+	if k.operators == nil {
 		return dataflow.MaxTime
 	}
 	return k.Time
@@ -133,10 +126,10 @@ func (k *NowKeeper) Limit() dataflow.Time {
 // pending but none is due, Await schedules the next poll; see Timer. The job calls Await when it has nothing to read.
 func (k *NowKeeper) Await(ctx context.Context) (isDue bool, err error) {
 	k.wait = 0
-	if k.env.sources == nil {
+	if k.sources == nil {
 		return false, nil
 	}
-	due, err := k.env.operators.Due()
+	due, err := k.operators.Due()
 	if err != nil || due == dataflow.MaxTime {
 		return false, err
 	}
@@ -148,7 +141,7 @@ func (k *NowKeeper) Await(ctx context.Context) (isDue bool, err error) {
 	}
 	switch due, err = k.pass(); {
 	case due <= k.Time:
-		return true, err
+		return err == nil, err
 	case clock == dataflow.MinTime:
 		k.wait = sourceTimeout
 	default:
@@ -162,17 +155,17 @@ func (k *NowKeeper) Timer() <-chan time.Time {
 	if k.wait == 0 {
 		return nil
 	}
-	return k.env.clock.After(k.wait)
+	return k.clock.After(k.wait)
 }
 
 // Progress returns the value for Checkpoint.Now, which is nil if the query does not use now().
 func (k *NowKeeper) Progress() (*checkpoint.NowProgress, error) {
-	if k.env.operators == nil {
+	if k.operators == nil {
 		return nil, nil
 	}
 	p := &checkpoint.NowProgress{Time: k.Time, Settled: k.Settled}
-	due, err := k.env.operators.Due()
-	if due != dataflow.MaxTime && k.env.sources != nil {
+	due, err := k.operators.Due()
+	if due != dataflow.MaxTime && k.sources != nil {
 		p.Due = new(int64(due))
 	}
 	return p, err

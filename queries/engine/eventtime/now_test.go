@@ -8,18 +8,19 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/queries/engine/internal/input"
+	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/stored/checkpoint"
 )
 
-// timedJob is the environment of a NowKeeper: a source, and operators in which one row waits.
+// timedJob is what a NowKeeper works with: a source, and operators in which one row waits.
 type timedJob struct {
 	answer    completeness
 	err       error
 	questions int
 	due       dataflow.Time
 	now       dataflow.Now // of the operators
-	changes   bool
 }
 
 func (j *timedJob) completeUpTo(context.Context, []checkpoint.Position, dataflow.Time) (completeness, error) {
@@ -34,10 +35,8 @@ func (j *timedJob) Due() (dataflow.Time, error) { return j.due, nil }
 // keeper returns a NowKeeper at the time 10 with the given sources.
 func (j *timedJob) keeper(sources ...timeSource) *NowKeeper {
 	j.now = dataflow.Now{Time: 10, Settled: 10}
-	return &NowKeeper{Now: j.now, env: timeEnv{
-		operators: j, sources: sources, clock: querytest.BubbleClock{}, noteDue: func() { j.changes = true },
-		positions: func() [][]checkpoint.Position { return make([][]checkpoint.Position, len(sources)) },
-	}}
+	readers := &input.Sources{Partitions: make([]plan.Partitions, len(sources))}
+	return &NowKeeper{Now: j.now, operators: j, sources: sources, readers: readers, clock: querytest.BubbleClock{}}
 }
 
 func TestTimeFollowsTheSlowestSource(t *testing.T) {
@@ -48,8 +47,8 @@ func TestTimeFollowsTheSlowestSource(t *testing.T) {
 		follow := func(answer, want dataflow.Time) {
 			t.Helper()
 			job.answer.time = answer
-			if err := k.Follow(t.Context()); err != nil || job.now != (dataflow.Now{Time: want, Settled: 10}) || job.changes != (want >= 40) {
-				t.Fatalf("after %d: now is %+v, changes %v, error %v", answer, job.now, job.changes, err)
+			if due, err := k.Follow(t.Context()); err != nil || job.now != (dataflow.Now{Time: want, Settled: 10}) || due != (want >= 40) {
+				t.Fatalf("after %d: now is %+v, due %v, error %v", answer, job.now, due, err)
 			}
 		}
 		follow(30, 30)
@@ -68,7 +67,7 @@ func TestTimeFollowsTheSlowestSource(t *testing.T) {
 			t.Errorf("progress %+v, error %v", p, err)
 		}
 		other.err = fault.New(fault.Corrupt, "corrupt_record", "damaged")
-		if k.Follow(t.Context()) == nil {
+		if _, err := k.Follow(t.Context()); err == nil {
 			t.Error("a lasting error only holds the time back")
 		}
 	})
@@ -96,7 +95,7 @@ func TestWaitingForTheNextRow(t *testing.T) {
 	} {
 		k := c.job.keeper(&c.job)
 		due, err := k.Await(t.Context())
-		if err != nil || due != c.due || c.job.changes != c.due || k.wait != c.wait || c.job.questions != c.questions {
+		if err != nil || due != c.due || k.wait != c.wait || c.job.questions != c.questions {
 			t.Errorf("%s: due %v, wait %v, %d questions, error %v", name, due, k.wait, c.job.questions, err)
 		}
 	}

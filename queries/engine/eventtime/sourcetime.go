@@ -9,6 +9,8 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/internal/cuts"
+	"leat/queries/plan"
 	tablestore "leat/queries/source/store"
 	"leat/queries/stored/checkpoint"
 	"leat/queries/stored/moments"
@@ -21,9 +23,9 @@ type sourceTime struct {
 	finder *moments.Finder
 	clock  bus.Clock
 	topic  bus.Topic
-	// cutClock returns the source database's time at the cut that the job is reading, which may not be the newest cut.
-	cutClock func() (ms int64)
-	buf      []byte
+	input  *plan.Source
+	cuts   *cuts.Follower // has the cut that the job is reading, which may not be the newest; may be nil
+	buf    []byte
 }
 
 func (s *sourceTime) completeUpTo(_ context.Context, at []checkpoint.Position, _ dataflow.Time) (completeness, error) {
@@ -37,7 +39,7 @@ func (s *sourceTime) completeUpTo(_ context.Context, at []checkpoint.Position, _
 		return c, fmt.Errorf("ask for the time of source %q: %w", s.topic.Source(), err)
 	}
 	c.clock = max(c.clock, dataflow.Time(cut.ClockMs))
-	ms := s.cutClock()
+	ms := s.cuts.ClockOf(s.input)
 	switch end := cut.Topics[s.topic.ID]; {
 	case !end.Whole && !at[0].Finished:
 	case at[0].Finished || at[0].Next >= end.End:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"leat/dataflow"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/internal/input"
@@ -16,19 +15,14 @@ import (
 
 // Config is what a Tracker needs from its job.
 type Config struct {
-	Plan      *plan.Plan
-	Topics    bus.Topics
-	Clock     bus.Clock
-	Finder    *moments.Finder
-	Writers   Writers // finds upstream queries; nil if there are none
-	Mirrors   *mirrors.Reader
-	Transient bool // true if no later job will resume from this job's checkpoints
-
-	HasReader       func() bool  // reports whether the job has a downstream query
-	ReaderWaits     func() bool  // reports whether a downstream query depends on the job's watermark
-	ReleasableBytes func() int64 // returns the size of the state that a higher watermark would free
-	// CutClock returns the source database's time at an input's current cut, or 0 if the time is unknown.
-	CutClock func(*plan.Source) (ms int64)
+	Plan       *plan.Plan
+	Topics     bus.Topics
+	Clock      bus.Clock
+	Finder     *moments.Finder
+	Writers    Writers // finds upstream queries; nil if there are none
+	Mirrors    *mirrors.Reader
+	Transient  bool // true if no later job will resume from this job's checkpoints
+	Downstream *Downstream
 }
 
 // Tracker advances the watermarks of partitions that receive no records. Only the job's goroutine may use it.
@@ -55,36 +49,34 @@ type timedPartition struct {
 	confirmed confirmedIdle
 }
 
-// waitingOperators is the part of dataflow.Graph that holds rows until the watermark reaches them.
-type waitingOperators interface {
-	Stateful() bool
-	NextWatermark() (dataflow.Time, error)
-}
-
 // NewTracker returns a Tracker that has no partitions yet. Call Open before any method other than Guide and FixedNow.
 func NewTracker(c Config) *Tracker { return &Tracker{config: c} }
 
 // Open starts tracking the given input partitions and operators. It discards the state of any earlier call.
-func (t *Tracker) Open(from *input.Sources, operators waitingOperators) {
-	c, stateful := &t.config, operators.Stateful()
+func (t *Tracker) Open(from *input.Sources, built *plan.Pipeline) {
+	c, stateful := &t.config, built.Graph.Stateful()
 	t.sources = &timedSources{Sources: from}
 	for _, r := range from.Readers {
 		t.sources.timed = append(t.sources.timed, &timedPartition{Reader: r, idleAt: notIdle})
 	}
 	t.idle = idleDetector{
-		timedSources: t.sources, topics: c.Topics, clock: c.Clock, stateful: stateful || c.HasReader(),
+		timedSources: t.sources, topics: c.Topics, clock: c.Clock, stateful: stateful || c.Downstream.Exist,
 		mirrors: c.Mirrors, openedMs: c.Clock.Now().UnixMilli(),
-		advance: idleAdvance{holds: func() bool { return c.ReaderWaits() || c.ReleasableBytes() > 0 }},
+		downstream: c.Downstream, built: built,
 	}
 	t.upstream = c.newUpstream(t.sources)
 	if !c.Transient {
-		t.logTime = newLogTimeFollower(c, t.sources, operators, stateful)
+		t.logTime = newLogTimeFollower(c, t.sources, built.Graph, stateful)
 	}
 }
 
-// NoteReader records that the job has gained its first downstream query. From then on even a stateless job needs a
+// CheckDownstream notices when the job has gained its first downstream query. From then on even a stateless job needs a
 // watermark.
-func (t *Tracker) NoteReader() { t.idle.stateful, t.upstream = true, t.config.newUpstream(t.sources) }
+func (t *Tracker) CheckDownstream() {
+	if t.config.Downstream.notice() {
+		t.idle.stateful, t.upstream = true, t.config.newUpstream(t.sources)
+	}
+}
 
 // NewMarkers returns the idle markers to commit with the next epoch, indexed like Sources.Readers. An element is nil if
 // that partition has no new marker, and the list is nil if none has.

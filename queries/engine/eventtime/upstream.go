@@ -105,7 +105,7 @@ type watermarkBound struct {
 // watermark.
 func (c *Config) follows(source int) bool {
 	waits, _ := c.Plan.Waits()
-	waits = waits || c.Plan.Window != nil && !c.Plan.Tables || c.ReaderWaits()
+	waits = waits || c.Plan.Window != nil && !c.Plan.Tables || c.Downstream.WaitForWatermark()
 	from := &c.Plan.Sources[source]
 	needsWriter := waits && from.IdleTimeout == 0 && !from.Apart && !from.FollowsLogTime()
 	return c.Writers != nil && (from.Writer != nil || needsWriter)

@@ -17,21 +17,13 @@ type watermarkTime struct {
 }
 
 // watermarkOf returns the watermarkTime of s, which is an input of the job's plan or of an upstream query.
-func (e *timeSourceEnv) watermarkOf(s *plan.Source) watermarkTime {
+func (e *timeSourceFactory) watermarkOf(s *plan.Source) watermarkTime {
 	own := topicTime{topics: e.topics, topic: s.Topic}
 	if s.Writer == nil {
 		return watermarkTime{&own, s.WatermarkDelay()}
 	}
-	open := func(sources []plan.Source) (list timeSources) {
-		for i := range sources {
-			list = append(list, e.watermarkOf(&sources[i]))
-		}
-		return list
-	}
-	return watermarkTime{&queryTime{
-		results: own, writers: e.writers, writer: s.Writer, open: open, cutClock: func() int64 { return 0 },
-		ofWatermark: true, reached: dataflow.MinTime,
-	}, s.WatermarkDelay()}
+	of := &queryTime{factory: e, input: s, results: own, ofWatermark: true, reached: dataflow.MinTime}
+	return watermarkTime{of, s.WatermarkDelay()}
 }
 
 func (w watermarkTime) completeUpTo(

@@ -29,14 +29,23 @@ const (
 	reportWaitAfter = time.Second
 )
 
+// Pins finds the moments that are pinned for a query.
+type Pins struct {
+	Log   moments.Log
+	Query string // the query's ID
+}
+
+// list returns the pinned moments in ascending order.
+func (p *Pins) list() []int64 { return p.Log.Pinned(p.Query) }
+
 // chooser decides which cut a job takes next.
 type chooser struct {
 	seeker moments.Seeker
 	// aligns is true if the inputs must be read up to a common moment. Otherwise the newest cut of each input is
 	// enough, as for a job that reads only the results of one upstream query.
 	aligns bool
-	stream bool           // the job's result is a stream, not a table
-	pinned func() []int64 // returns the pinned moments in ascending order; nil if the job ignores pins
+	stream bool  // the job's result is a stream, not a table
+	pins   *Pins // nil if the job ignores pins
 
 	doneMs int64        // the last pinned moment that the job has chosen as a cut, or abandoned
 	last   *moments.Cut // the cut that chooser.next found most recently
@@ -47,10 +56,10 @@ type chooser struct {
 
 // pending returns the pinned moments that the job has neither chosen as a cut nor abandoned.
 func (c *chooser) pending() []int64 {
-	if c.pinned == nil {
+	if c.pins == nil {
 		return nil
 	}
-	if list := slices.DeleteFunc(c.pinned(), func(ms int64) bool { return ms <= c.doneMs }); len(list) > 0 {
+	if list := slices.DeleteFunc(c.pins.list(), func(ms int64) bool { return ms <= c.doneMs }); len(list) > 0 {
 		return list
 	}
 	return nil

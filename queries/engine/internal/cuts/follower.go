@@ -87,15 +87,14 @@ type FollowerConfig struct {
 	Docs   bus.Documents
 	Finder *moments.Finder
 	Clock  bus.Clock
-	// Pinned returns the moments that are pinned for the job, in ascending order. It is nil if the job ignores pins.
-	Pinned func() []int64
+	Pins   *Pins // nil if the job ignores pins
 }
 
 // NewFollower returns a Follower that stops partition readers at cuts. scope selects the inputs to which this applies.
 // The partition readers must have been created from the given checkpoint.
 func NewFollower(c FollowerConfig, scope Scope, readers []*input.Reader, from *checkpoint.Checkpoint) *Follower {
 	all := &Follower{topics: c.Topics, docs: c.Docs, stream: scope.Stream, byReader: make([]*cutMember, len(readers))}
-	all.chooser = chooser{seeker: moments.Seeker{Finder: c.Finder, Clock: c.Clock}, stream: scope.Stream, pinned: c.Pinned}
+	all.chooser = chooser{seeker: moments.Seeker{Finder: c.Finder, Clock: c.Clock}, stream: scope.Stream, pins: c.Pins}
 	for number, r := range readers {
 		if scope.has(r.Source) {
 			all.byReader[number] = all.add(r, number, from.Sources[r.Input].TopicID)

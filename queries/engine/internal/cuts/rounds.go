@@ -22,22 +22,20 @@ import (
 //  5. Once the job has reached a pinned moment, every checkpoint records the result offset of that moment, until the
 //     pin is released.
 
-// RoundsEnv is what Rounds needs to know about its job.
-type RoundsEnv struct {
-	Results  func() int  // number of results in the current epoch
-	Draining func() bool // reports whether the operators are partway through emitting their pending output
-	// Held reports whether the operators have changes that they have not emitted. For a job whose result is a stream,
-	// it reports whether the job is between two cuts.
-	Held   func() bool
-	Pinned func() []int64       // returns the pinned moments; nil if the job ignores pins
-	Clock  func() dataflow.Time // the database time up to which the job has read; 0 or less if unknown
-	// Tables identifies the schemas of the source tables that the job's plan reads; see Checkpoint.WholeTables.
-	Tables string
+// Emission says how far a job has got with its output.
+type Emission struct {
+	Results  int  // number of results in the current epoch
+	Draining bool // the operators are partway through emitting their pending output
+	// Held is true if the operators have changes that they have not emitted. For a job whose result is a stream, it is
+	// true while the job is between two cuts.
+	Held bool
 }
 
 // Rounds tracks where the rounds of a job end in its results. It is nil if the job's inputs have no cuts.
 type Rounds struct {
-	env   RoundsEnv
+	pins       *Pins  // nil if the job ignores pins
+	planTables string // identifies the table schemas of the job's plan
+
 	first log.Offset // the offset of the first result of the current epoch
 	// whole is the result offset at which the last complete round ends. The epoch that contains that offset may not be
 	// committed yet.
@@ -53,30 +51,32 @@ type Rounds struct {
 }
 
 // NewRounds returns a Rounds that continues from the saved checkpoint. resultsEnd is the offset after the query's last
-// result.
-func NewRounds(env RoundsEnv, saved *checkpoint.Checkpoint, resultsEnd log.Offset) *Rounds {
+// result. tables identifies the schemas of the source tables that the job's plan reads; see Checkpoint.WholeTables.
+func NewRounds(saved *checkpoint.Checkpoint, resultsEnd log.Offset, tables string, pins *Pins) *Rounds {
 	return &Rounds{
-		env: env, first: resultsEnd, whole: *saved.Whole, clockMs: saved.WholeMs, tables: saved.WholeTables,
+		pins: pins, planTables: tables,
+		first: resultsEnd, whole: *saved.Whole, clockMs: saved.WholeMs, tables: saved.WholeTables,
 		wholeFrom: saved.WholeFrom, partial: resultsEnd > *saved.Whole, moments: saved.Moments,
 	}
 }
 
-// End ends the round. It is called when all changes have been emitted.
-func (r *Rounds) End() {
+// End ends the round. It is called when all changes have been emitted. clock is the database time up to which the job
+// has read, or 0 or less if that is unknown.
+func (r *Rounds) End(e Emission, clock dataflow.Time) {
 	if r == nil {
 		return
 	}
-	r.markRoundEnd(false)
-	r.clockMs, r.tables = max(r.clockMs, int64(r.env.Clock())), r.env.Tables
+	r.markRoundEnd(e, false)
+	r.clockMs, r.tables = max(r.clockMs, int64(clock)), r.planTables
 }
 
 // markRoundEnd records the current result offset as the end of a round. It is a no-op while the operators have pending
 // output, unless completed is true, which means that the query has finished.
 //
 // A round can also end between two cuts, when a watermark has triggered output and no other changes are pending.
-func (r *Rounds) markRoundEnd(completed bool) {
-	if completed || !r.env.Draining() && !r.env.Held() {
-		r.whole = r.first + log.Offset(r.env.Results())
+func (r *Rounds) markRoundEnd(e Emission, completed bool) {
+	if completed || !e.Draining && !e.Held {
+		r.whole = r.first + log.Offset(e.Results)
 		if r.partial {
 			r.wholeFrom, r.partial = r.whole, false
 		}
@@ -85,12 +85,12 @@ func (r *Rounds) markRoundEnd(completed bool) {
 
 // NoteMoment records the result offset that corresponds to a pinned moment. The job calls it after reaching a cut and
 // emitting the changes up to that cut. momentMs is 0 if the cut belongs to no moment.
-func (r *Rounds) NoteMoment(momentMs int64) {
-	if r == nil || momentMs == 0 || r.env.Pinned == nil || r.env.Held() {
+func (r *Rounds) NoteMoment(e Emission, momentMs int64) {
+	if r == nil || momentMs == 0 || r.pins == nil || e.Held {
 		return
 	}
 	if n := len(r.moments); n == 0 || r.moments[n-1].Ms < momentMs {
-		r.markRoundEnd(false)
+		r.markRoundEnd(e, false)
 		r.moments = append(slices.Clip(r.moments), checkpoint.MomentEnd{Ms: momentMs, End: r.whole, ClockMs: r.clockMs})
 	}
 }
@@ -101,7 +101,7 @@ func (r *Rounds) Describe(cp *checkpoint.Checkpoint) {
 	if r == nil || len(r.moments) == 0 {
 		return
 	}
-	pinned := r.env.Pinned()
+	pinned := r.pins.list()
 	r.moments = slices.DeleteFunc(slices.Clone(r.moments), func(m checkpoint.MomentEnd) bool {
 		return !slices.Contains(pinned, m.Ms)
 	})
@@ -109,24 +109,24 @@ func (r *Rounds) Describe(cp *checkpoint.Checkpoint) {
 }
 
 // EndedAfter reports whether a round has ended since the given checkpoint was made.
-func (r *Rounds) EndedAfter(last *checkpoint.Checkpoint) bool {
+func (r *Rounds) EndedAfter(e Emission, last *checkpoint.Checkpoint) bool {
 	if r == nil {
 		return false
 	}
-	r.markRoundEnd(false)
+	r.markRoundEnd(e, false)
 	return r.whole > *last.Whole || r.tables != last.WholeTables
 }
 
 // Commit stores the end of the last round in cp, the checkpoint of the current epoch, and begins the next epoch.
-func (r *Rounds) Commit(cp *checkpoint.Checkpoint) {
+func (r *Rounds) Commit(e Emission, cp *checkpoint.Checkpoint) {
 	if r == nil {
 		return
 	}
-	r.markRoundEnd(cp.Completed)
+	r.markRoundEnd(e, cp.Completed)
 	cp.Whole, cp.WholeMs, cp.WholeTables = new(r.whole), r.clockMs, r.tables
-	r.first += log.Offset(r.env.Results())
+	r.first += log.Offset(e.Results)
 	r.partial = r.first > r.whole
-	if r.env.Pinned == nil {
+	if r.pins == nil {
 		cp.WholeFrom = r.wholeFrom
 	}
 }

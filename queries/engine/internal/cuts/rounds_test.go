@@ -3,46 +3,35 @@ package cuts
 import (
 	"testing"
 
-	"leat/dataflow"
 	"leat/log"
 	"leat/queries/stored/checkpoint"
 )
 
-// roundsJob is the environment of rounds.
-type roundsJob struct {
-	results        int
-	draining, held bool
-	clock          dataflow.Time
-}
-
 // continued returns the rounds after a checkpoint whose last round ends at offset 7 of 10 results.
-func (j *roundsJob) continued() (*Rounds, *checkpoint.Checkpoint) {
+func continued() (*Rounds, *checkpoint.Checkpoint) {
 	saved := &checkpoint.Checkpoint{Whole: new(log.Offset(7)), WholeMs: 100, WholeTables: "old"}
-	return NewRounds(RoundsEnv{
-		Results: func() int { return j.results }, Draining: func() bool { return j.draining },
-		Held: func() bool { return j.held }, Clock: func() dataflow.Time { return j.clock }, Tables: "new",
-	}, saved, 10), saved
+	return NewRounds(saved, 10, "new", nil), saved
 }
 
 func TestWhenResultsAreWhole(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		job       roundsJob
+		job       Emission
 		completed bool
 		whole     log.Offset
 	}{
-		"all output is there":      {job: roundsJob{results: 3}, whole: 13},
+		"all output is there":      {job: Emission{Results: 3}, whole: 13},
 		"an earlier job wrote it":  {whole: 10},
-		"changes are held back":    {job: roundsJob{results: 3, held: true}, whole: 7},
-		"rows are being drained":   {job: roundsJob{results: 3, draining: true}, whole: 7},
-		"the end of a bounded run": {job: roundsJob{results: 3, held: true}, completed: true, whole: 13},
+		"changes are held back":    {job: Emission{Results: 3, Held: true}, whole: 7},
+		"rows are being drained":   {job: Emission{Results: 3, Draining: true}, whole: 7},
+		"the end of a bounded run": {job: Emission{Results: 3, Held: true}, completed: true, whole: 13},
 	} {
-		r, saved := c.job.continued()
-		if got := r.EndedAfter(saved); !c.completed && got != (c.whole > 7) {
+		r, saved := continued()
+		if got := r.EndedAfter(c.job, saved); !c.completed && got != (c.whole > 7) {
 			t.Errorf("%s: a commit is due: %v", name, got)
 		}
 		next := checkpoint.Checkpoint{Completed: c.completed}
-		r.Commit(&next)
+		r.Commit(c.job, &next)
 		if *next.Whole != c.whole || next.WholeMs != 100 || next.WholeTables != "old" {
 			t.Errorf("%s: Whole is %d at %d with the tables %q, want %d", name, *next.Whole, next.WholeMs, next.WholeTables, c.whole)
 		}
@@ -51,26 +40,26 @@ func TestWhenResultsAreWhole(t *testing.T) {
 
 func TestRoundOfSeveralEpochs(t *testing.T) {
 	t.Parallel()
-	job := &roundsJob{results: 5, draining: true, held: true, clock: 200}
-	r, last := job.continued()
+	job := Emission{Results: 5, Draining: true, Held: true}
+	r, last := continued()
 	commit := func(whole log.Offset, ms int64, tables string) {
 		t.Helper()
 		last = &checkpoint.Checkpoint{}
-		r.Commit(last)
-		job.results = 0
-		if *last.Whole != whole || last.WholeMs != ms || last.WholeTables != tables || r.EndedAfter(last) {
+		r.Commit(job, last)
+		job.Results = 0
+		if *last.Whole != whole || last.WholeMs != ms || last.WholeTables != tables || r.EndedAfter(job, last) {
 			t.Errorf("Whole is %d at %d with the tables %q, want %d, %d, %q", *last.Whole, last.WholeMs, last.WholeTables, whole, ms, tables)
 		}
 	}
 	commit(7, 100, "old")
-	job.results, job.draining, job.held = 2, false, false
-	r.End()
-	job.results, job.held = 6, true // the next round begins in the same epoch
+	job.Results, job.Draining, job.Held = 2, false, false
+	r.End(job, 200)
+	job.Results, job.Held = 6, true // the next round begins in the same epoch
 	commit(17, 200, "new")
 
-	job.held, job.clock = false, 0 // the round ends without further rows, and the clock is unknown
-	r.End()
-	if !r.EndedAfter(last) {
+	job.Held = false // the round ends without further rows, and the clock is unknown
+	r.End(job, 0)
+	if !r.EndedAfter(job, last) {
 		t.Error("no commit is due")
 	}
 	commit(21, 200, "new")
@@ -79,10 +68,11 @@ func TestRoundOfSeveralEpochs(t *testing.T) {
 // Readers wait for WholeTables after the columns of a table have changed, even if no row is different.
 func TestRoundWithoutRowsHasTheTables(t *testing.T) {
 	t.Parallel()
-	r, last := (&roundsJob{}).continued()
-	r.Commit(last)
-	r.End()
-	if !r.EndedAfter(last) {
+	r, last := continued()
+	var job Emission
+	r.Commit(job, last)
+	r.End(job, 0)
+	if !r.EndedAfter(job, last) {
 		t.Error("no commit is due")
 	}
 }

@@ -1,6 +1,7 @@
 package epochstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -68,6 +69,9 @@ func (s *Store) Latest() *checkpoint.Checkpoint {
 	return &s.Saved
 }
 
+// LastEpoch returns the checkpoint that the current epoch continues. Unlike Latest, it includes skipped commits.
+func (s *Store) LastEpoch() *checkpoint.Checkpoint { return cmp.Or(s.Skipped, s.Latest()) }
+
 // NumPending returns the number of epoch commits that Begin has started and FinishOldest has not yet collected.
 func (s *Store) NumPending() int { return len(s.pending) }
 
@@ -95,7 +99,7 @@ func (s *Store) Begin(ctx context.Context, cp checkpoint.Checkpoint, txn bus.Txn
 	if s.serial > 0 {
 		mustFinish = before
 	}
-	s.pending = append(s.pending, p)
+	s.pending, s.Skipped = append(s.pending, p), nil
 	s.sendChunks(ctx)
 	lastChunk, version := s.chunks.last(), s.version
 	go func() { // FinishOldest waits for this goroutine to close p.done

@@ -32,6 +32,9 @@ type Store struct {
 	entry               uint64           // raft index at which the last durable checkpoint was written; 0 if unknown
 	serial              int              // number of upcoming epoch commits to send without pipelining
 	chunks              chunkQueue
+	// Skipped is the checkpoint of the last epoch if the job has skipped that epoch's commit, and otherwise nil. The
+	// checkpoint is never modified, because other goroutines read it.
+	Skipped *checkpoint.Checkpoint
 	// confirmed caches, for CheckOwner, the last version of the checkpoint that is known to belong to this job.
 	confirmed atomic.Uint64
 }

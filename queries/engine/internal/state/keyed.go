@@ -64,7 +64,7 @@ const (
 // open attaches k to the empty keyed store of a newly built operator graph.
 func (k *Keyed) open() {
 	k.Close()
-	if k.store = k.graph.Store(); k.store != nil && !k.Transient {
+	if k.store = k.graph.Store(); k.store != nil && !k.Transient && k.HoldCopy != nil {
 		if held := k.HoldCopy(); held != nil {
 			k.disk = &ownedCopy{held, k.Logs}
 		}
@@ -99,7 +99,7 @@ func (k *Keyed) migrates() bool {
 
 // snapshot appends the changed entries to the keyed log, or all entries if full is true. It sends each batch of
 // Options.ChunkBytes in a separate transaction, ahead of the epoch commit. It adds the remaining entries to txn.
-func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, full bool) error {
+func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, full, behind bool) error {
 	topic := output.Keyed.Topic(k.Logs.ID)
 	var p checkpoint.KeyedProgress
 	if full {
@@ -135,7 +135,7 @@ func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *
 		p.From, p.LogBytes = k.compactionFrom, k.compactionBytes
 		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
 	}
-	k.measure(&p)
+	k.measure(&p, behind)
 	k.block, k.logged, next.Keyed = w.Block, true, &p
 	return nil
 }
@@ -166,17 +166,17 @@ func (k *Keyed) compact(ctx context.Context, w keyed.Writers, changed, logBytes 
 }
 
 // measure stores the current sizes and statistics of the keyed state in p.
-func (k *Keyed) measure(p *checkpoint.KeyedProgress) {
+func (k *Keyed) measure(p *checkpoint.KeyedProgress, behind bool) {
 	u := k.store.Usage()
 	cached, _ := k.graph.Cached()
 	p.Bytes, p.EncodedBytes, p.MemoryBytes, p.Partial = u.Bytes, u.Encoded, u.Memory+cached, u.Partial
 	p.Misses = k.misses + u.Misses
-	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && k.IsBehind()
+	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && behind
 }
 
 // needsCommit reports whether the keyed state needs an epoch commit even without new input. A commit is needed to
 // continue a log compaction, to move the state to its own log, or to refresh the statistics in the checkpoint.
-func (k *Keyed) needsCommit() bool {
+func (k *Keyed) needsCommit(behind bool) bool {
 	saved := k.Logs.Saved.Keyed
 	if k.store == nil || k.Transient {
 		return false
@@ -185,7 +185,7 @@ func (k *Keyed) needsCommit() bool {
 		return k.store.Usage().Bytes > 0
 	}
 	now := *saved
-	k.measure(&now)
+	k.measure(&now, behind)
 	const noticeable = 1 << 20 // the change in memory use, in bytes, above which the saved statistics are outdated
 	grown := now.MemoryBytes - saved.MemoryBytes
 	outdated := saved.Partial != now.Partial || max(grown, -grown) > noticeable

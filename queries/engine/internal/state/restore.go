@@ -29,15 +29,14 @@ type restorer struct {
 	store     *epochstore.Store
 	topics    bus.TopicReader
 	keyed     *Keyed
-	apply     func(key, value []byte) error // passes a record of the state log to its operator
 	readBytes int
 
 	committed   []bus.OffsetRange // the parts of the state log that belong to committed epochs
 	uncommitted int64             // the size in bytes of the state log's records after the last committed epoch
 }
 
-// run restores the state. It is called after Store.FindStateEnd.
-func (r *restorer) run(ctx context.Context) error {
+// run restores the state, after Store.FindStateEnd. apply passes a record of the state log to its operator.
+func (r *restorer) run(ctx context.Context, apply func(key, value []byte) error) error {
 	if err := r.findEpochs(ctx); err != nil {
 		return err
 	}
@@ -45,7 +44,7 @@ func (r *restorer) run(ctx context.Context) error {
 	var restored headroom.Meter
 	restore := func(record *log.Record) error {
 		restored.Add(len(record.Key) + len(record.Value))
-		return r.applyRecord(record)
+		return r.applyRecord(record, apply)
 	}
 	for _, part := range r.committed {
 		if err := r.read(ctx, part, restore); err != nil {
@@ -58,13 +57,13 @@ func (r *restorer) run(ctx context.Context) error {
 	return nil
 }
 
-func (r *restorer) applyRecord(record *log.Record) error {
+func (r *restorer) applyRecord(record *log.Record, apply func(key, value []byte) error) error {
 	switch key := record.Key; {
 	case string(key) == epochEnd || string(key) == epochBegin || string(key) == spilledMark:
 	case string(key) == keyedMark && r.keyed.store != nil:
 		r.keyed.logged = true
 	default:
-		if err := r.apply(key, record.Value); err != nil {
+		if err := apply(key, record.Value); err != nil {
 			return fault.New(fault.Corrupt, "corrupt_record", "state log, offset %d: %w", record.Offset, err)
 		}
 	}

@@ -46,14 +46,15 @@ func TestOnlyCommittedEntriesAreRestored(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.Saved.StateFrom = c.from
-		r := restorer{store: s, topics: b, keyed: &Keyed{}, readBytes: 1, apply: func(key, _ []byte) error {
+		r := restorer{store: s, topics: b, keyed: &Keyed{}, readBytes: 1}
+		apply := func(key, _ []byte) error {
 			got += string(key)
 			return nil
-		}}
+		}
 		if err := errors.Join(b.AppendBlock(output.State.Topic("q1"), 0, records), s.FindStateEnd(t.Context())); err != nil {
 			t.Fatal(err)
 		}
-		err := r.run(t.Context())
+		err := r.run(t.Context(), apply)
 		if got != c.want || c.corrupt && fault.KindOf(err) != fault.Corrupt || !c.corrupt && (err != nil || r.uncommitted != c.uncommitted) {
 			t.Errorf("%s: restored %q, with %d uncommitted bytes; error %v", c.log, got, r.uncommitted, err)
 		}

@@ -19,9 +19,9 @@ type Config struct {
 	Topics  bus.TopicReader
 	Logs    *epochstore.Store
 	Account *statebudget.Account
-	// HoldCopy acquires the on-disk store for evicted keyed state. It returns nil if all state has to fit in memory.
+	// HoldCopy acquires the on-disk store for evicted keyed state. If it is nil or returns nil, all state has to fit in
+	// memory. It is a callback because the node owns the store, and only a query with keyed state acquires one.
 	HoldCopy func() Copy
-	IsBehind func() bool // reports whether the job has unread records, or the operators have pending output
 	// Transient is true if no job will resume from this job's checkpoints. Keyed state is then not saved.
 	Transient bool
 }
@@ -73,8 +73,8 @@ func (s *State) Open(built *plan.Pipeline, workers *crew.Crew, o Options) {
 // first have called epochstore.Store.FindStateEnd.
 func (s *State) Restore(ctx context.Context) error {
 	e := &s.env
-	r := restorer{store: e.Logs, topics: e.Topics, keyed: &s.Keyed, apply: e.graph.Restore, readBytes: e.options.ReadBytes}
-	if err := r.run(ctx); err != nil {
+	r := restorer{store: e.Logs, topics: e.Topics, keyed: &s.Keyed, readBytes: e.options.ReadBytes}
+	if err := r.run(ctx, e.graph.Restore); err != nil {
 		return err
 	}
 	s.log.resume(r.uncommitted)
@@ -86,9 +86,10 @@ func (s *State) Restore(ctx context.Context) error {
 }
 
 // Snapshot saves the state's changes, and records the resulting log offsets in the checkpoint cp. The caller must
-// commit the returned transaction together with that checkpoint.
-func (s *State) Snapshot(ctx context.Context, cp *checkpoint.Checkpoint) (bus.Txn, error) {
-	return s.log.snapshot(ctx, cp)
+// commit the returned transaction together with that checkpoint. behind says whether the job has unread records or
+// pending output.
+func (s *State) Snapshot(ctx context.Context, cp *checkpoint.Checkpoint, behind bool) (bus.Txn, error) {
+	return s.log.snapshot(ctx, cp, behind)
 }
 
 // Spill prepares for Keyed.Evict by converting large window, session and join state to keyed state. The canEvict result
@@ -105,8 +106,11 @@ func (s *State) Spill() (canEvict, needsCommit bool, err error) {
 }
 
 // NeedsCommit reports whether the state needs an epoch commit even without new input, for example to continue a log
-// compaction.
-func (s *State) NeedsCommit() bool { return s.log.compacting || s.Keyed.needsCommit() }
+// compaction. behind is as for Snapshot.
+func (s *State) NeedsCommit(behind bool) bool { return s.log.compacting || s.Keyed.needsCommit(behind) }
+
+// ChangedBytes returns roughly how much state the next snapshot would write.
+func (s *State) ChangedBytes() int64 { return s.env.graph.ChangedBytes() + s.Keyed.ChangedBytes() }
 
 // BufferBytes returns the size of the snapshot buffers, which FreeBuffers releases.
 func (s *State) BufferBytes() int { return cap(s.Keyed.block.Bytes) + cap(s.log.memory) }

@@ -85,7 +85,7 @@ func (s *stateLog) resume(uncommitted int64) {
 // snapshot appends the changed state entries to the state log, and continues any log compaction. It stores the log's
 // position in cp, the epoch's checkpoint. Each full batch of Options.ChunkBytes is sent in its own transaction. The
 // caller must commit txn, which holds the remaining entries, atomically with the checkpoint.
-func (s *stateLog) snapshot(ctx context.Context, cp *checkpoint.Checkpoint) (txn bus.Txn, err error) {
+func (s *stateLog) snapshot(ctx context.Context, cp *checkpoint.Checkpoint, behind bool) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
 		ChunkBytes: s.options.ChunkBytes, Memory: s.memory,
 		Ahead: func(chunk log.Block) error { return s.Logs.AppendState(ctx, output.State, chunk) },
@@ -103,7 +103,7 @@ func (s *stateLog) snapshot(ctx context.Context, cp *checkpoint.Checkpoint) (txn
 	case s.Transient:
 		k.store.ForgetChanges()
 	case k.logged || migrates:
-		err = s.keyed.snapshot(ctx, cp, &txn, migrates)
+		err = s.keyed.snapshot(ctx, cp, &txn, migrates, behind)
 	}
 	if err != nil {
 		return txn, err
