@@ -25,7 +25,7 @@ type clusterHandler struct {
 	version string              // of the program, "" = not shown
 	backups func() BackupStatus // see Config
 	memory  *memory.Budget
-	queries queries.Service
+	queries *queries.Service
 }
 
 // lagOf returns how many log entries a node is behind the most advanced replica of a shard, nil if the node is not

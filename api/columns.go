@@ -12,11 +12,6 @@ import (
 	"leat/queries/spec/sqltable"
 )
 
-// declarations finds what CREATE TABLE says about the records of topics.
-type declarations interface {
-	DeclaredMembers(topic string) ([]sqltable.Member, error)
-}
-
 type declaredColumn struct {
 	Name string `json:"name"` // in the records
 	Type string `json:"type"` // as Postgres spells it

@@ -16,23 +16,24 @@ import (
 	"leat/codecs/recordfile"
 	"leat/internal/memory"
 	"leat/queries/adhoc/oneshot"
+	"leat/queries/definitions"
 	"leat/queries/node/workload"
 )
 
 // Readiness reports whether the node can serve: Ready returns nil, or the reason why it cannot.
 type Readiness interface{ Ready() error }
 
-// Config has the parts of a Server. The interfaces are required.
+// Config has the parts of a Server. Queries and the interfaces are required.
 type Config struct {
 	Node         node.Services
 	Transactions Transactions
 	// Forwarding is the same node as Node, but forwards writes to the leader instead of returning NotLeader. It is used
 	// for requests whose body the client may not be able to send twice. If nil, Node is used.
 	Forwarding  node.Services
-	Queries     queries.Service
+	Queries     *queries.Service
 	Statements  queries.Statements
 	Scheduler   *workload.Scheduler // of Statements; nil = one without a limit on memory
-	Definitions queries.Definer
+	Definitions *definitions.Service
 	Sources     sources.Service
 	Browser     queries.Browser
 	Schemas     schemas.Registry

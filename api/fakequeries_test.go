@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"leat/api/queries"
+	"leat/connectors"
 	"leat/internal/fault"
 	"leat/internal/memory"
 	"leat/log"
@@ -81,7 +83,9 @@ func (f *fakeQueries) parse(body []byte) (fakeSpec, error) {
 	return parsed, nil
 }
 
-func (f *fakeQueries) Create(_ context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error) {
+func (f *fakeQueries) Create(
+	_ context.Context, body []byte,
+) (name string, warnings spec.Warnings, existing bool, err error) {
 	parsed, err := f.parse(body)
 	if err != nil {
 		return "", nil, false, err
@@ -95,12 +99,14 @@ func (f *fakeQueries) Create(_ context.Context, body []byte) (name string, warni
 		return parsed.Name, nil, true, nil
 	}
 	f.queries[parsed.Name] = &fakeQuery{
-		spec: bytes.Clone(body), touched: authz.TouchedBySpec(body, f.SinkKinds()), changed: make(chan struct{}),
+		spec: bytes.Clone(body), touched: authz.TouchedBySpec(body, connectors.SinkKinds()), changed: make(chan struct{}),
 	}
 	return parsed.Name, nil, false, nil
 }
 
-func (f *fakeQueries) Edit(_ context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error) {
+func (f *fakeQueries) Edit(
+	_ context.Context, body []byte,
+) (name string, warnings spec.Warnings, existing bool, err error) {
 	parsed, err := f.parse(body)
 	if err != nil {
 		return "", nil, false, err
@@ -114,7 +120,9 @@ func (f *fakeQueries) Edit(_ context.Context, body []byte) (name string, warning
 	return parsed.Name, nil, false, nil
 }
 
-func (f *fakeQueries) Rebuild(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error) {
+func (f *fakeQueries) Rebuild(
+	ctx context.Context, body []byte,
+) (name string, warnings spec.Warnings, existing bool, err error) {
 	name, _, _, err = f.Edit(ctx, bytes.ReplaceAll(body, []byte("lookup"), nil))
 	return name, spec.Warnings{"rebuilt"}, false, err
 }
@@ -279,7 +287,9 @@ func (f *fakeQueries) Plan(ctx context.Context, name, format string) ([]byte, er
 	return []byte("source -> filter\n"), nil
 }
 
-func (f *fakeQueries) Rows(name string, of output.Log, offset log.Offset, limit int, _ memory.Meter) (results.Rows, error) {
+func (f *fakeQueries) Rows(
+	name string, of output.Log, offset log.Offset, limit int, _ memory.Meter,
+) (results.Rows, error) {
 	switch of {
 	case output.Late:
 		return f.Late(name, offset, limit)
@@ -419,4 +429,12 @@ func (f *fakeReadiness) Ready() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.err
+}
+
+// service returns a Service of which f is every part.
+func (f *fakeQueries) service() *queries.Service {
+	return &queries.Service{
+		Changes: f, Status: f, Logs: f, Views: f, Previews: f, Dependencies: f, Snapshots: f, Tables: f,
+		SinkKinds: connectors.SinkKinds(),
+	}
 }

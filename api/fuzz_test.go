@@ -31,7 +31,7 @@ func FuzzRequest(f *testing.F) {
 	server, err := New(Config{
 		Statements: newExecutor(f),
 		Sources:    noSources(), Transactions: oneTransaction(),
-		Node: n, Queries: newFakeQueries(),
+		Node: n, Queries: newFakeQueries().service(),
 		Schemas: registry.New(n, registry.Limits{}), Readiness: &fakeReadiness{}, Clock: clockAt(fakeNowMs), URL: "http://127.0.0.1:1109",
 		Limits: node.Limits{Limits: transport.Limits{BodyBytes: bodyBytes}, Partitions: 4, RecordBytes: 1 << 10, LongPoll: time.Millisecond},
 	})

@@ -19,9 +19,7 @@ import (
 	"leat/api/httperror"
 	"leat/api/transport"
 	"leat/codecs/registry"
-	"leat/connectors"
 	"leat/internal/testenv"
-	"leat/queries/sink"
 )
 
 func TestMain(m *testing.M) {
@@ -61,7 +59,7 @@ func serveNode(t *testing.T, n *testNode, alter func(*Config)) *testServer {
 	}
 	config := Config{
 		Node:    n,
-		Queries: s.queries, Browser: s.queries, Readiness: s.readiness, Clock: clockAt(fakeNowMs), URL: "http://127.0.0.1:1109",
+		Queries: s.queries.service(), Browser: s.queries, Readiness: s.readiness, Clock: clockAt(fakeNowMs), URL: "http://127.0.0.1:1109",
 	}
 	config.Schemas = registry.New(s.node, registry.Limits{})
 	config.Sources, config.Statements, config.Transactions = noSources(), newExecutor(t), oneTransaction()
@@ -260,5 +258,3 @@ func line(t *testing.T, r *bufio.Reader) string {
 	}
 	return strings.TrimSuffix(text, "\n")
 }
-
-func (*fakeQueries) SinkKinds() sink.Kinds { return connectors.SinkKinds() }

@@ -166,7 +166,7 @@ func (s samples) add(name string, value float64, labels ...string) { s[name].Add
 // collector reads the state of the node when metrics are requested.
 type collector struct {
 	node      *node.Node
-	queries   queries.Service
+	queries   *queries.Service
 	sources   sources.Service
 	readiness Readiness
 	backups   func() BackupStatus // nil if the node makes none on a schedule

@@ -15,6 +15,7 @@ import (
 	"leat/api/gate"
 	"leat/api/httperror"
 	"leat/api/node"
+	"leat/api/queries"
 	"leat/api/records"
 	"leat/api/schemas"
 	"leat/api/transport"
@@ -36,7 +37,7 @@ type produceHandler struct {
 	blocks     sync.Pool // of *log.Block
 	files      records.Turns
 	createTemp func() (recordfile.TempFile, error)
-	tables     declarations
+	tables     queries.Tables
 	formats    *formats.Library
 	binary     *schemas.BinaryTopics
 	autoCreate bool // creates topics that do not exist

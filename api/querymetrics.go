@@ -51,7 +51,7 @@ func queryMetrics() []metric {
 
 // collectQueries collects the metrics of all queries.
 func (c *collector) collectQueries(out samples) {
-	list := c.queries.List(context.Background())
+	list := c.queries.Status.List(context.Background())
 	out.add("leat_queries", float64(len(list)))
 	for i := range list {
 		q := &list[i]

@@ -53,7 +53,7 @@ func New(c Config) (*transport.Server, error) {
 	shared := groups.New(c.Forwarding, spaces.Room)
 	dead := groups.NewDeadLetters(c.Forwarding)
 	table := routeTable(handlers{
-		pages:     newPageHandler(c.Queries.SinkKinds()),
+		pages:     newPageHandler(c.Queries.SinkKinds),
 		health:    &healthHandler{readiness: c.Readiness, server: server},
 		metrics:   &metricsHandler{registry: metrics, collector: newCollector(n, &c), open: c.OpenMetrics},
 		profiles:  &profileHandler{on: c.Pprof},
@@ -63,7 +63,8 @@ func New(c Config) (*transport.Server, error) {
 		groups:    &groupHandler{node: n, shared: shared, dead: dead, lags: lags},
 		retention: &retentionHandler{node: n},
 		produce: &produceHandler{
-			node: n, limits: c.Limits, metrics: produceMetrics, now: c.Clock, files: records.NewTurns(), tables: c.Queries,
+			node: n, limits: c.Limits, metrics: produceMetrics, now: c.Clock, files: records.NewTurns(),
+			tables:     c.Queries.Tables,
 			autoCreate: c.AutoCreate, async: c.Rocket, everywhere: c.Everywhere, createTemp: c.CreateTemp,
 			formats: library, binary: &schemas.BinaryTopics{Registry: c.Schemas, IsLocal: n.HasMetadata},
 		},
@@ -87,7 +88,7 @@ func New(c Config) (*transport.Server, error) {
 
 // servedRoutes returns the routes of the table and those of the console.
 func servedRoutes(table []route, c *Config, n *node.Node) []transport.Route {
-	web := newConsoleHandler(c.Queries.SinkKinds())
+	web := newConsoleHandler(c.Queries.SinkKinds)
 	routes := make([]transport.Route, len(table))
 	for i, r := range table {
 		if r.path == "/metrics" && c.OpenMetrics {

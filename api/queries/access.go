@@ -157,7 +157,7 @@ func (h *Handler) coversWith(name string, scopes access.Scope) func(access.Grant
 		if scopes != access.Query {
 			grants = grants.Adding(access.Query, scopes)
 		}
-		t, err := h.queries.Touched(name)
+		t, err := h.queries.Dependencies.Touched(name)
 		if err != nil {
 			return err
 		}

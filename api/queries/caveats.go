@@ -10,7 +10,7 @@ import (
 // caveats returns the caveats about the rows of a query. They name another query only if grants cover that. It has to
 // be called after the rows have been read, so that rows which lack something are never called complete.
 func (h *Handler) caveats(grants access.Grants, query string) []monitor.Caveat {
-	list := h.queries.Caveats(query)
+	list := h.queries.Snapshots.Caveats(query)
 	for i, c := range list {
 		if c.Query != query && h.coversWith(c.Query, ViewScopes)(grants) != nil {
 			list[i].Message = "a view that this one reads " + c.What

@@ -3,7 +3,6 @@ package queries
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"strings"
 	"time"
@@ -17,20 +16,16 @@ import (
 	"leat/queries/definitions"
 )
 
-// Definer exports and applies definitions, see definitions.Service.
-type Definer interface {
-	Export(ctx context.Context, scope definitions.Scope) (definitions.Exported, error)
-	Apply(ctx context.Context, request definitions.Request) (definitions.Result, error)
-}
-
 // Definitions answers the requests for all definitions at once.
 type Definitions struct {
-	definer Definer
+	definer *definitions.Service
 	limits  node.Limits
 }
 
 // NewDefinitions returns the handler for definitions.
-func NewDefinitions(d Definer, limits node.Limits) *Definitions { return &Definitions{d, limits} }
+func NewDefinitions(d *definitions.Service, limits node.Limits) *Definitions {
+	return &Definitions{d, limits}
+}
 
 // definitionTime limits a request for definitions, apart from its wait for rebuilds.
 const definitionTime = 10 * time.Minute

@@ -49,7 +49,7 @@ const followPage = 256
 // resultStream is one followed result.
 type resultStream struct {
 	*transport.Stream
-	queries   Service
+	queries   *Service
 	audience  *status.Audience
 	freshness *node.Freshness
 	page      page
@@ -85,7 +85,7 @@ func (h *Handler) follow(req *transport.Request) error {
 		return req.SendStatus(http.StatusNoContent) // only then does a browser stop connecting again
 	}
 	req.SetHeader(runHeader, f.began)
-	f.freshness = h.node.NewFreshness(req, func() *monitor.Stale { return h.queries.Outage(p.query) })
+	f.freshness = h.node.NewFreshness(req, func() *monitor.Stale { return h.queries.Status.Outage(p.query) })
 	return req.Stream(access.Query, h.covers(p.query), func(s *transport.Stream) {
 		f.Stream, f.meter, s.Status = s, s.Meter(), f.freshness
 		f.run()
@@ -97,7 +97,7 @@ func (h *Handler) follow(req *transport.Request) error {
 func (h *Handler) probe(req *transport.Request, p page) (run string, ended bool, err error) {
 	meter := req.AnswerMeter(1)
 	defer meter.Release()
-	rows, err := h.queries.Rows(p.query, output.Results, p.offset, min(p.limit, 1), meter)
+	rows, err := h.queries.Logs.Rows(p.query, output.Results, p.offset, min(p.limit, 1), meter)
 	return rows.Run, rows.Complete && len(rows.Rows) == 0, err
 }
 
@@ -106,7 +106,7 @@ func (f *resultStream) read() bool {
 	var err error
 	f.rows = results.Rows{}
 	f.meter.Release() // readers that wait for memory get their turn
-	f.rows, err = f.queries.Rows(f.page.query, output.Results, f.page.offset, min(f.page.limit, followPage), f.meter)
+	f.rows, err = f.queries.Logs.Rows(f.page.query, output.Results, f.page.offset, min(f.page.limit, followPage), f.meter)
 	if err == nil && f.rows.Run != f.began {
 		f.ForgetID() // after the restart, another row has this ID
 		err = fault.New(fault.Conflict, "query_restarted", "query %q was restarted: its rows begin at offset 0 again",
@@ -151,7 +151,7 @@ func (f *resultStream) run() {
 
 // waitForRows waits for more rows and sends heartbeats meanwhile. It returns false if the stream has to end.
 func (f *resultStream) waitForRows() bool {
-	arrived, err := f.queries.WaitResults(f.page.query, f.page.offset)
+	arrived, err := f.queries.Logs.WaitResults(f.page.query, f.page.offset)
 	if err != nil {
 		f.Fail(err)
 		return false
@@ -182,7 +182,7 @@ const explainTime = time.Second
 func (f *resultStream) appendNoRows(beat []byte) []byte {
 	ctx, cancel := context.WithTimeout(context.Background(), explainTime) // a stream outlives its request's context
 	defer cancel()
-	why := f.audience.Wait(f.queries.WhyNoRows(ctx, f.page.query))
+	why := f.audience.Wait(f.queries.Status.WhyNoRows(ctx, f.page.query))
 	if why == nil || why.Reason == f.reason {
 		return beat
 	}

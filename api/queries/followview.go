@@ -61,11 +61,11 @@ func (h *Handler) followView(req *transport.Request, r viewRequest) error {
 		offset = last
 	}
 	ctx := req.Deadline()
-	subscription, err := h.queries.FollowView(ctx, r.query, r.order, offset)
+	subscription, err := h.queries.Views.FollowView(ctx, r.query, r.order, offset)
 	// A browser gives up after an error status, but connects again when a stream ends.
 	browser := req.WantsEvents()
 	if (browser || last != "") && view.IsGone(err) {
-		subscription, err = h.queries.FollowView(ctx, r.query, r.order, "")
+		subscription, err = h.queries.Views.FollowView(ctx, r.query, r.order, "")
 	}
 	if browser && fault.Retryable(err) {
 		return req.Stream(ViewScopes, h.coversWith(r.query, ViewScopes), func(s *transport.Stream) { s.Fail(err) })

@@ -28,12 +28,12 @@ import (
 // Handler answers the requests for continuous queries.
 type Handler struct {
 	node    *node.Node
-	queries Service
+	queries *Service
 	tasks   *workload.Scheduler // for previews
 }
 
 // New returns the handler for the queries of a node.
-func New(n *node.Node, queries Service, tasks *workload.Scheduler) *Handler {
+func New(n *node.Node, queries *Service, tasks *workload.Scheduler) *Handler {
 	return &Handler{n, queries, tasks}
 }
 
@@ -56,7 +56,7 @@ func (h *Handler) Create(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	return h.createSpec(req, "create", written, plain, h.queries.Create)
+	return h.createSpec(req, "create", written, plain, h.queries.Changes.Create)
 }
 
 // Put answers PUT /queries/{name} like POST /queries with a spec of that name. With the parameter state, it replaces
@@ -85,9 +85,9 @@ func (h *Handler) Put(req *transport.Request) error {
 		return err
 	}
 	if state != "" {
-		action, change := "edit", h.queries.Edit
+		action, change := "edit", h.queries.Changes.Edit
 		if state == "rebuild" {
-			action, change = "rebuild", h.queries.Rebuild
+			action, change = "rebuild", h.queries.Changes.Rebuild
 		}
 		switch _, err = h.query(req); {
 		case err == nil && state == "keep" && nodeParam(req) != "":
@@ -99,7 +99,7 @@ func (h *Handler) Put(req *transport.Request) error {
 			return err
 		}
 	}
-	return h.createSpec(req, "create", written, plain, h.queries.Create)
+	return h.createSpec(req, "create", written, plain, h.queries.Changes.Create)
 }
 
 // nameIn returns the name in a spec without comments, or "" if it has none.
@@ -132,7 +132,7 @@ func (h *Handler) editing(edit accept, allowLoss bool) accept {
 			ctx = change.AllowingLoss(ctx)
 		}
 		if name, warnings, _, err = edit(ctx, body); err == nil {
-			warnings = append(warnings, h.queries.BrokenViews(ctx, name)...)
+			warnings = append(warnings, h.queries.Changes.BrokenViews(ctx, name)...)
 		}
 		return name, warnings, true, err
 	}
@@ -162,7 +162,7 @@ func (h *Handler) createSpec(req *transport.Request, action string, written, pla
 		a.Rebuilding = new(existing && !slices.ContainsFunc(a.Warnings, change.SaysNotRebuilt))
 	}
 	req.SetHeader("Location", "/queries/"+a.Name)
-	a.Warnings = append(a.Warnings, h.queries.AwaitBegin(req.Deadline(), a.Name)...)
+	a.Warnings = append(a.Warnings, h.queries.Changes.AwaitBegin(req.Deadline(), a.Name)...)
 	a.Warnings = transport.NotNil(h.audience(req).Texts(a.Warnings))
 	return req.SendValue(status, transport.TypeJSON, a)
 }
@@ -193,7 +193,7 @@ func (h *Handler) Validate(req *transport.Request) (a Valid, err error) {
 		return a, err
 	}
 	err = h.retryUnknown(req, func() (err error) {
-		a.Warnings, err = h.queries.Validate(withSamples(withLimits(req.Deadline(), req), req), spec)
+		a.Warnings, err = h.queries.Changes.Validate(withSamples(withLimits(req.Deadline(), req), req), spec)
 		return err
 	})
 	a.Warnings = transport.NotNil(h.audience(req).Texts(a.Warnings))
@@ -244,7 +244,7 @@ func (h *Handler) Preview(req *transport.Request) (a Previewed, err error) {
 		reading, stop := context.WithTimeout(ctx, previewTime)
 		defer stop()
 		err = h.retryUnknown(req, func() (err error) {
-			p, err = h.queries.Preview(withLimits(reading, req), spec, int(records), limit)
+			p, err = h.queries.Previews.Preview(withLimits(reading, req), spec, int(records), limit)
 			return err
 		})
 		return p, err
@@ -266,7 +266,7 @@ type Listed struct {
 func (h *Handler) List(req *transport.Request) (Listed, error) {
 	h.node.Settle(req.Deadline(), bus.MetaShard)
 	a, audience := Listed{Queries: []status.Status{}}, h.audience(req)
-	for _, q := range h.queries.List(req.Deadline()) {
+	for _, q := range h.queries.Status.List(req.Deadline()) {
 		if coversQuery(req.Grants, q.Touched) {
 			a.Queries = append(a.Queries, audience.Status(q))
 		}
@@ -281,7 +281,7 @@ func (h *Handler) Get(req *transport.Request) (status.Status, error) {
 	if err != nil {
 		return status.Status{}, err
 	}
-	s, err := h.queries.Get(withSamples(req.Deadline(), req), name)
+	s, err := h.queries.Status.Get(withSamples(req.Deadline(), req), name)
 	return h.audience(req).Status(s), err
 }
 
@@ -293,15 +293,15 @@ type Named struct {
 
 // Delete answers DELETE /queries/{name}.
 func (h *Handler) Delete(req *transport.Request) (a Warned, err error) {
-	if a.Named, err = h.change(req, "drop", h.queries.Delete); err == nil {
-		a.Warnings = h.queries.BrokenViews(withLimits(req.Deadline(), req), a.Name)
+	if a.Named, err = h.change(req, "drop", h.queries.Changes.Delete); err == nil {
+		a.Warnings = h.queries.Changes.BrokenViews(withLimits(req.Deadline(), req), a.Name)
 	}
 	return a, err
 }
 
 // Pause answers POST /queries/{name}/pause.
 func (h *Handler) Pause(req *transport.Request) (Named, error) {
-	return h.change(req, "pause", h.queries.Pause)
+	return h.change(req, "pause", h.queries.Changes.Pause)
 }
 
 // Warned answers a call that resumes, restarts or deletes a query.
@@ -313,8 +313,8 @@ type Warned struct {
 // Resume answers POST /queries/{name}/resume.
 func (h *Handler) Resume(req *transport.Request) (a Warned, err error) {
 	a.Named, err = h.change(req, "resume", func(ctx context.Context, name string) error {
-		a.Warnings = h.queries.ResumeWarnings(name)
-		return h.queries.Resume(withLimits(ctx, req), name)
+		a.Warnings = h.queries.Changes.ResumeWarnings(name)
+		return h.queries.Changes.Resume(withLimits(ctx, req), name)
 	})
 	return a, err
 }
@@ -322,11 +322,11 @@ func (h *Handler) Resume(req *transport.Request) (a Warned, err error) {
 // Restart answers POST /queries/{name}/restart.
 func (h *Handler) Restart(req *transport.Request) (a Warned, err error) {
 	a.Named, err = h.change(req, "restart", func(ctx context.Context, name string) error {
-		a.Warnings = h.audience(req).Texts(h.queries.RestartWarnings(ctx, name))
-		return h.queries.Restart(onNode(withLimits(ctx, req), req), name)
+		a.Warnings = h.audience(req).Texts(h.queries.Changes.RestartWarnings(ctx, name))
+		return h.queries.Changes.Restart(onNode(withLimits(ctx, req), req), name)
 	})
 	if err == nil {
-		a.Warnings = append(a.Warnings, h.queries.AwaitBegin(req.Deadline(), a.Name)...)
+		a.Warnings = append(a.Warnings, h.queries.Changes.AwaitBegin(req.Deadline(), a.Name)...)
 	}
 	return a, err
 }
@@ -357,7 +357,7 @@ func (h *Handler) History(req *transport.Request) (a LastHour, err error) {
 	if err != nil {
 		return a, err
 	}
-	a.Samples, err = h.queries.History(name)
+	a.Samples, err = h.queries.Status.History(name)
 	a.Samples = transport.NotNil(a.Samples)
 	return a, err
 }
@@ -372,7 +372,7 @@ func (h *Handler) Plan(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	text, err := h.queries.Plan(withSamples(req.Deadline(), req), name, format)
+	text, err := h.queries.Status.Plan(withSamples(req.Deadline(), req), name, format)
 	if err != nil {
 		return err
 	}
@@ -402,7 +402,7 @@ func (h *Handler) readSpec(req *transport.Request) (written, plain []byte, err e
 	if written, plain, err = readSpecText(req); err != nil {
 		return nil, nil, err
 	}
-	if err := checkSpec(req.Grants, plain, h.queries.SinkKinds()); err != nil {
+	if err := checkSpec(req.Grants, plain, h.queries.SinkKinds); err != nil {
 		return nil, nil, err
 	}
 	h.node.Settle(req.Deadline(), bus.MetaShard)

@@ -29,7 +29,7 @@ func (h *Handler) Open(req *transport.Request) (a OpenRows, err error) {
 		return a, err
 	}
 	open, err := runTask(h.tasks, req, func(ctx context.Context) (preview.OpenRows, error) {
-		return h.queries.OpenWindows(ctx, name, limit)
+		return h.queries.Previews.OpenWindows(ctx, name, limit)
 	})
 	return OpenRows{
 		Rows: transport.NotNil(open.Rows), Truncated: open.Truncated, Watermark: open.Watermark,

@@ -61,7 +61,7 @@ func (h *Handler) Results(req *transport.Request) error {
 	name, _ := queryName(req) // h.rows has checked it
 	a.Warnings = h.warnings(req, name)
 	if len(a.Rows) == 0 {
-		a.NoRows = h.audience(req).Wait(h.queries.WhyNoRows(req.Deadline(), name))
+		a.NoRows = h.audience(req).Wait(h.queries.Status.WhyNoRows(req.Deadline(), name))
 	}
 	req.SetHeader(runHeader, rows.Run)
 	return req.SendValue(http.StatusOK, transport.TypeJSON, a)
@@ -106,8 +106,8 @@ func (h *Handler) rows(req *transport.Request, of output.Log) (a Rows, rows resu
 	if err != nil {
 		return a, rows, err
 	}
-	stale := node.MarkStale(req, h.queries.Outage(p.query))
-	rows, err = h.queries.Rows(p.query, of, p.offset, p.limit, req.AnswerMeter(pageCopies))
+	stale := node.MarkStale(req, h.queries.Status.Outage(p.query))
+	rows, err = h.queries.Logs.Rows(p.query, of, p.offset, p.limit, req.AnswerMeter(pageCopies))
 	a = Rows{Rows: transport.NotNil(rows.Rows), Next: rows.Next, Skipped: rows.Skipped, Stale: stale}
 	a.Truncated = rows.Truncated
 	return a, rows, err

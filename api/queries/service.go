@@ -8,6 +8,7 @@ import (
 	"leat/log"
 	"leat/queries/adhoc/browse"
 	"leat/queries/engine/monitor"
+	"leat/queries/manage"
 	"leat/queries/manage/preview"
 	"leat/queries/manage/status"
 	"leat/queries/output"
@@ -19,10 +20,32 @@ import (
 	"leat/queries/stored/authz"
 )
 
-// Service has the methods for continuous queries. Every method is safe for concurrent use; errors are faults: NotFound
-// "unknown_query" if there is no such query, Conflict "query_exists", and "invalid_query" for an invalid spec, with the
-// members pointer, line, column and problems.
-type Service interface {
+// Service has the parts of a manage.Manager that the API calls. They are interfaces so that tests of the API can script
+// their answers. Every method is safe for concurrent use; errors are faults: NotFound "unknown_query" if there is no
+// such query, Conflict "query_exists", and "invalid_query" for an invalid spec, with the members pointer, line, column
+// and problems.
+type Service struct {
+	Changes      Changes
+	Status       Statuses
+	Logs         Logs
+	Views        Views
+	Previews     Previews
+	Dependencies Dependencies
+	Snapshots    Snapshots
+	Tables       Tables
+	SinkKinds    sink.Kinds // the kinds of sinks that specs may name
+}
+
+// ServiceOf returns the parts of m.
+func ServiceOf(m *manage.Manager) *Service {
+	return &Service{
+		Changes: m.Changes, Status: m.Status, Logs: m.Logs, Views: m.Views, Previews: m.Previews,
+		Dependencies: m.Dependencies, Snapshots: m.Snapshots, Tables: m.Tables, SinkKinds: m.SinkKinds(),
+	}
+}
+
+// Changes creates, changes and deletes queries, see change.Service.
+type Changes interface {
 	// Create creates a query from the JSON text of a spec, which may have comments. It does not keep body. existing is
 	// true if the same spec already existed.
 	Create(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
@@ -39,15 +62,6 @@ type Service interface {
 	AwaitBegin(ctx context.Context, name string) spec.Warnings
 	// Validate returns the errors that Create would return, but stores nothing.
 	Validate(ctx context.Context, body []byte) (spec.Warnings, error)
-	// Preview runs a spec over the last records of its source and stores nothing. When ctx ends, it returns the rows
-	// found so far.
-	Preview(ctx context.Context, body []byte, records, limit int) (preview.Result, error)
-	// SinkKinds returns the kinds of sinks that specs may name.
-	SinkKinds() sink.Kinds
-	// Touched returns everything that a query reads and writes.
-	Touched(name string) (authz.Touched, error)
-	Get(ctx context.Context, name string) (status.Status, error)
-	List(ctx context.Context) []status.Status // sorted by name
 	Delete(ctx context.Context, name string) error
 	// Pause and Resume do nothing if the query is already paused or running. Restart always starts the query from the
 	// beginning, with empty results.
@@ -58,30 +72,40 @@ type Service interface {
 	ResumeWarnings(name string) spec.Warnings
 	// RestartWarnings returns a warning for each sink that would lose keys for good if the query were restarted now.
 	RestartWarnings(ctx context.Context, name string) spec.Warnings
+}
+
+// Statuses reports on queries, see status.Reader.
+type Statuses interface {
+	Get(ctx context.Context, name string) (status.Status, error)
+	List(ctx context.Context) []status.Status // sorted by name
 	// History returns samples of the last hour, oldest first.
 	History(name string) ([]status.Sample, error)
 	// Plan returns the query plan in the format json, text or mermaid, or the type of its rows for "types".
 	Plan(ctx context.Context, name, format string) ([]byte, error)
-	// Rows returns at most limit results, late rows or dead letters from offset on, and none if offset is at or past the
-	// end. It returns fewer if the rows are large, or if meter has no memory to spare.
-	Rows(name string, of output.Log, offset log.Offset, limit int, meter memory.Meter) (results.Rows, error)
 	// WhyNoRows explains why the results have no next row; nil if there is nothing to say.
 	WhyNoRows(ctx context.Context, name string) *monitor.Wait
-	// WaitResults returns a channel that is closed once there is a row with an offset of at least after, or the query
-	// has ended permanently.
-	WaitResults(name string, after log.Offset) (<-chan struct{}, error)
-	// View returns the latest row of a group; if windowStart is not nil, that of the window that starts there. Errors:
-	// NotFound "not_found" if there is no such row, Unprocessable "not_grouped" if the query has no groups, Invalid
-	// "invalid_parameter" if the number of keys is wrong; if there are none, it wraps view.ErrNoKey.
-	View(ctx context.Context, name string, keys []string, windowStart *int64) (json.RawMessage, error)
 	// Stale says how old the result is, and why; nil if it is fresh. It is cheap enough for every read of a view.
 	Stale(name string) *monitor.Stale
 	// Outage is like Stale, but its only causes are shards that this node cannot serve.
 	Outage(name string) *monitor.Stale
-	// Caveats says which rows the query and those that it reads have left out. It is as cheap as Stale.
-	Caveats(name string) []monitor.Caveat
-	// DeclaredMembers returns what CREATE TABLE has declared for the records of a topic.
-	DeclaredMembers(topic string) ([]sqltable.Member, error)
+}
+
+// Logs reads the results, late rows and dead letters of queries, see fetch.Fetcher.
+type Logs interface {
+	// Rows returns at most limit results, late rows or dead letters from offset on, and none if offset is at or past the
+	// end. It returns fewer if the rows are large, or if meter has no memory to spare.
+	Rows(name string, of output.Log, offset log.Offset, limit int, meter memory.Meter) (results.Rows, error)
+	// WaitResults returns a channel that is closed once there is a row with an offset of at least after, or the query
+	// has ended permanently.
+	WaitResults(name string, after log.Offset) (<-chan struct{}, error)
+}
+
+// Views serves the latest row of each key, see view.Views.
+type Views interface {
+	// View returns the latest row of a group; if windowStart is not nil, that of the window that starts there. Errors:
+	// NotFound "not_found" if there is no such row, Unprocessable "not_grouped" if the query has no groups, Invalid
+	// "invalid_parameter" if the number of keys is wrong; if there are none, it wraps view.ErrNoKey.
+	View(ctx context.Context, name string, keys []string, windowStart *int64) (json.RawMessage, error)
 	// ViewInOrder returns the latest rows of all groups, sorted. Errors are those of View.
 	ViewInOrder(ctx context.Context, name string, order view.Order) (view.Page, error)
 	// OpenView is like ViewInOrder, but returns a snapshot of all rows.
@@ -89,9 +113,34 @@ type Service interface {
 	// FollowView returns the rows and then their changes, or the changes since an offset. Errors are those of View, and
 	// OutOfRange "changes_gone".
 	FollowView(ctx context.Context, name string, order view.Order, offset string) (*view.Subscription, error)
+}
+
+// Previews runs jobs that store nothing, see preview.Previewer.
+type Previews interface {
+	// Preview runs a spec over the last records of its source and stores nothing. When ctx ends, it returns the rows
+	// found so far.
+	Preview(ctx context.Context, body []byte, records, limit int) (preview.Result, error)
 	// OpenWindows returns at most limit rows of windows that are not closed yet. Errors: Unprocessable "not_grouped" if
 	// the query has no groups, and "state_too_large".
 	OpenWindows(ctx context.Context, name string, limit int) (preview.OpenRows, error)
+}
+
+// Dependencies finds what queries read and write, see dependencies.Graph.
+type Dependencies interface {
+	// Touched returns everything that a query reads and writes.
+	Touched(name string) (authz.Touched, error)
+}
+
+// Snapshots reports the rows that results lack, see snapshot.Reader.
+type Snapshots interface {
+	// Caveats says which rows the query and those that it reads have left out. It is as cheap as Statuses.Stale.
+	Caveats(name string) []monitor.Caveat
+}
+
+// Tables has the declarations of SQL tables, see sqlcatalog.Catalog.
+type Tables interface {
+	// DeclaredMembers returns what CREATE TABLE has declared for the records of a topic.
+	DeclaredMembers(topic string) ([]sqltable.Member, error)
 }
 
 // Browser returns decoded records of a topic. Errors are faults.

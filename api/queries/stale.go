@@ -19,7 +19,7 @@ func (h *Handler) stale(req *transport.Request, query string) *monitor.Stale {
 
 // staleFor is like stale, for a stream, which outlives its request. mayExplain is only called for a stale view.
 func (h *Handler) staleFor(query string, grants access.Grants, mayExplain func() bool) *monitor.Stale {
-	s := h.queries.Stale(query)
+	s := h.queries.Status.Stale(query)
 	switch {
 	case s == nil:
 		return nil

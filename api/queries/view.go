@@ -92,7 +92,7 @@ func (h *Handler) View(req *transport.Request) error {
 		r.order.Limit = min(cmp.Or(r.order.Limit, node.DefaultPage), node.MaxPage)
 		r.order.Meter = req.AnswerMeter(pageCopies)
 		var page view.Page
-		page, err = h.queries.ViewInOrder(ctx, r.query, r.order)
+		page, err = h.queries.Views.ViewInOrder(ctx, r.query, r.order)
 		a.ViewedPage = &ViewedPage{Rows: transport.NotNil(page.Rows), Next: transport.OrNull(page.Next)}
 		a.Warnings = page.Warnings
 		if err == nil && len(page.Rows) == 0 {
@@ -120,7 +120,7 @@ func (h *Handler) View(req *transport.Request) error {
 
 // viewRow returns the row of one group. If memory is short, it waits without the row, and then reads it again.
 func (h *Handler) viewRow(ctx context.Context, req *transport.Request, r viewRequest) (json.RawMessage, error) {
-	row, err := h.queries.View(ctx, r.query, req.Params.List, r.order.WindowStart)
+	row, err := h.queries.Views.View(ctx, r.query, req.Params.List, r.order.WindowStart)
 	size := int64(pageCopies * len(row))
 	if err != nil || req.AnswerMemory().Take(size) {
 		return row, err
@@ -128,7 +128,7 @@ func (h *Handler) viewRow(ctx context.Context, req *transport.Request, r viewReq
 	if err := req.ReserveAnswer(int(size)); err != nil {
 		return nil, err
 	}
-	return h.queries.View(req.Deadline(), r.query, req.Params.List, r.order.WindowStart)
+	return h.queries.Views.View(req.Deadline(), r.query, req.Params.List, r.order.WindowStart)
 }
 
 // whyEmpty says why a query has written no row. It returns nil if it has written one, or if the token may read only
@@ -137,10 +137,10 @@ func (h *Handler) whyEmpty(ctx context.Context, req *transport.Request, query st
 	if !h.mayExplain(req, query) {
 		return nil
 	}
-	if first, err := h.queries.Rows(query, output.Results, 0, 1, memory.Unmetered); err != nil || first.Next > 0 {
+	if first, err := h.queries.Logs.Rows(query, output.Results, 0, 1, memory.Unmetered); err != nil || first.Next > 0 {
 		return nil
 	}
-	return h.audience(req).Wait(h.queries.WhyNoRows(ctx, query))
+	return h.audience(req).Wait(h.queries.Status.WhyNoRows(ctx, query))
 }
 
 // setWarnings sets warningsHeader if there are warnings.
@@ -191,7 +191,7 @@ func (h *Handler) viewRequest(req *transport.Request) (r viewRequest, err error)
 func (h *Handler) scrapeView(req *transport.Request, r viewRequest) error {
 	ctx := req.WhileConnected(req.Timeout(scrapeTime))
 	stale := h.stale(req, r.query)
-	rows, err := h.queries.OpenView(ctx, r.query, r.order)
+	rows, err := h.queries.Views.OpenView(ctx, r.query, r.order)
 	if err != nil {
 		return err
 	}
@@ -212,7 +212,7 @@ const downloadCopies = 3
 // downloadView answers with all rows as CSV or NDJSON.
 func (h *Handler) downloadView(req *transport.Request, r viewRequest) error {
 	stale := h.stale(req, r.query)
-	rows, err := h.queries.OpenView(req.Deadline(), r.query, r.order)
+	rows, err := h.queries.Views.OpenView(req.Deadline(), r.query, r.order)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (e *runningNode) wireLocalStores(c Settings, logger *slog.Logger) {
 		Node:   supervisor.Node{Leaders: e.node.Leaders, Clock: e.clock, Logger: logger},
 		Topics: own.Topics, Docs: own.Documents, Stores: e.stores, Spare: own.Storage.Spare, BufferBytes: sorting,
 		Memory: e.memory.Pool(memory.QueryBuffers),
-		Jobs:   func() (map[string]uint64, error) { return e.manager.Jobs() },
+		Jobs:   func() (map[string]uint64, error) { return e.manager.Dependencies.Jobs() },
 		Keeps:  func(topic string) bool { return own.Topics.HasReplica(topic, 0) },
 	})
 }

@@ -20,7 +20,7 @@ func (e *runningNode) wireSources(c Settings, subjects *registry.Registry, logge
 		Node:     supervisor.Node{Leaders: e.node.Leaders, Clock: e.clock, Logger: logger},
 		NodeName: c.NodeID, Topics: own.Topics, Docs: own.Documents, Stores: e.stores,
 		Kinds: kinds, Memory: e.memory.Pool(memory.QueryBuffers), Version: own.Admin.Version,
-		Readers:        e.manager.TopicReaders,
+		Readers:        e.manager.Dependencies.TopicReaders,
 		MaxRecordBytes: c.Limits.WithDefaults().RecordBytes,
 	})
 }

@@ -45,14 +45,13 @@ var (
 	_ node.Trimming        = (*topicretention.Storage)(nil)
 	_ node.Cluster         = (*cluster.Admin)(nil)
 	_ api.Readiness        = (*cluster.Node)(nil)
-	_ apiqueries.Service   = (*manage.Manager)(nil)
 	_ schemas.Registry     = (*registry.Registry)(nil)
 	_ registry.SchemaStore = (*cluster.Documents)(nil)
 	_ manage.TopicAdmin    = (*cluster.Topics)(nil)
 	_ bus.ShardedDocs      = (*cluster.Documents)(nil)
 	_ topic.Producer       = (*cluster.Topics)(nil)
 	_ sink.Namespaces      = (*kv.Namespaces)(nil)
-	_ manage.Values        = (*kv.Namespaces)(nil)
+	_ engine.Namespaces    = (*kv.Namespaces)(nil)
 	_ plan.Formats         = (*schemaFormats)(nil)
 	_ supervisor.Leaders   = (*cluster.Leaders)(nil)
 	_ retention.Storage    = (*topicretention.Storage)(nil)
@@ -90,12 +89,11 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Confirm:        own.Documents.ConfirmOthers,
 		Health:         queryHealth{own.Admin, own.Topics},
 		MirrorSources:  mirrorSources{own.Topics, e},
-		SourceOrigin:   func(topic string) (string, string, string, bool) { return e.sources.Origin(topic) },
 		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },
 	})
 	e.node.Filler.MoveQueries(e.manager.Mover())
-	e.node.Leaders.OnWake(e.manager.WakeJob)
-	e.node.KeepForReplays(e.manager.Replayed)
+	e.node.Leaders.OnWake(e.manager.Runner.WakeJob)
+	e.node.KeepForReplays(e.manager.Replays.Replayed)
 	e.wireSources(c, subjects, logger.With("component", "sources"))
 	limits := c.Limits
 	limits.Drain = drainTime
@@ -108,7 +106,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	})
 	e.server, err = api.New(api.Config{
 		Node: asNode(front), Forwarding: asNode(own), Readiness: e.node, Transactions: own.Transactions,
-		Queries: e.manager, Sources: e.sources, Schemas: subjects, Formats: inline.Formats{},
+		Queries: apiqueries.ServiceOf(e.manager), Sources: e.sources, Schemas: subjects, Formats: inline.Formats{},
 		Browser: &browse.Browser{Topics: own.Topics, Formats: e.newSchemaFormats(subjects)}, URL: cmp.Or(c.URL, e.URL),
 		NodeID: name, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
@@ -131,10 +129,14 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	return nil
 }
 
-// mirrorSources implements manage.MirrorSources.
+// mirrorSources implements mirrors.Sources.
 type mirrorSources struct {
 	*cluster.Topics
 	node *runningNode // its manager of sources is created after that of queries
+}
+
+func (m mirrorSources) Origin(topic string) (kind, connection, name string, ok bool) {
+	return m.node.sources.Origin(topic)
 }
 
 func (m mirrorSources) Await(ctx context.Context, name string, topics []bus.Topic) error {

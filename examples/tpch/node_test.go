@@ -77,7 +77,7 @@ func (n *node) start() {
 
 func (n *node) create(q Query) {
 	n.t.Helper()
-	_, _, _, err := n.Create(n.t.Context(), q.JSON)
+	_, _, _, err := n.Changes.Create(n.t.Context(), q.JSON)
 	n.check(err)
 }
 
@@ -130,9 +130,9 @@ func (n *node) await(name string) status.Status {
 	n.t.Helper()
 	time.Sleep(5 * time.Second) // on the clock of synctest, which stands still while the query works
 	synctest.Wait()
-	s, err := n.Get(n.t.Context(), name)
+	s, err := n.Status.Get(n.t.Context(), name)
 	n.check(err)
-	dead, err := fetchtest.DeadLetters(n, name, 0, 1)
+	dead, err := fetchtest.DeadLetters(n.Logs, name, 0, 1)
 	n.check(err)
 	if strings.Contains(name, "published") { // these statements sort their answers
 		s.Warnings = slices.DeleteFunc(s.Warnings, func(w string) bool { return strings.HasPrefix(w, "ORDER BY without LIMIT") })
@@ -147,7 +147,7 @@ func (n *node) await(name string) status.Status {
 func (n *node) view(name string) (rows []json.RawMessage) {
 	n.t.Helper()
 	for order := (view.Order{Limit: view.MaxRows}); ; {
-		page, err := n.ViewInOrder(n.t.Context(), name, order)
+		page, err := n.Views.ViewInOrder(n.t.Context(), name, order)
 		n.check(err)
 		rows, order.After = append(rows, page.Rows...), page.Next
 		if page.Next == "" {

@@ -87,7 +87,8 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 		err = r.withSourceLags(err)
 	case err != nil:
 	case r.DryRun:
-		r.result.Rebuilding, _ = cluster.queries.Rebuilding(t.awaited) // the changes include a rebuild that has failed
+		// The error is ignored, because the changes include a rebuild that has failed.
+		r.result.Rebuilding, _ = cluster.queries.Changes.Rebuilding(t.awaited)
 	default:
 		r.result.Rebuilding, err = r.execute(ctx, cluster, t.needed)
 	}
@@ -156,7 +157,7 @@ func (s *Service) plan(ctx context.Context, r *run, cluster *site) (*trial, erro
 	}
 	r.awaitSources(ctx, cluster, steps)
 	t.site = s.newTrial(r.Scope)
-	if t.unsettled, err = cluster.queries.Unsettled(); err == nil {
+	if t.unsettled, err = cluster.queries.Changes.Unsettled(); err == nil {
 		err = t.rename(ctx, cluster)
 	}
 	if err == nil {
@@ -207,7 +208,7 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 			return nil, errPartial(ctx, s, failure, made)
 		}
 		before := len(pending)
-		if pending, err = cluster.queries.AwaitSwitch(patience, pending); err != nil {
+		if pending, err = cluster.queries.Changes.AwaitSwitch(patience, pending); err != nil {
 			return nil, errPartial(ctx, &step{}, err, made)
 		}
 		if len(pending) == before {
@@ -215,7 +216,7 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 		}
 	}
 	for len(pending) > 0 {
-		if pending, err = cluster.queries.AwaitSwitch(patience, pending); err != nil {
+		if pending, err = cluster.queries.Changes.AwaitSwitch(patience, pending); err != nil {
 			return nil, errPartial(ctx, &step{}, err, made)
 		}
 		if patience.Err() != nil {

@@ -80,7 +80,7 @@ func (s *site) isMirrored(name string) bool {
 
 // withNamedViews returns steps, and a step without an object for each stored plain view that they read.
 func (s *site) withNamedViews(ctx context.Context, steps []*step) []*step {
-	declared, _ := s.queries.Declarations(ctx) // the step that needs an unreadable one reports it
+	declared, _ := s.queries.Tables.Declarations(ctx) // the step that needs an unreadable one reports it
 	steps = slices.Clone(steps)
 	seen := map[string]bool{}
 	for _, given := range steps {

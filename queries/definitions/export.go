@@ -71,15 +71,15 @@ func (x *export) warnOfToken(ctx context.Context) error {
 // countHidden counts the declarations and queries in the scope that the client may not see.
 func (x *export) countHidden(ctx context.Context) (hidden int, _ error) {
 	limited := statements.Limited(ctx, x.Guard)
-	declared, err := x.queries.Declarations(ctx)
+	declared, err := x.queries.Tables.Declarations(ctx)
 	for _, d := range declared {
-		if _, err := x.queries.Declaration(limited, d.Name); err != nil && x.has(Table, d.Name) {
+		if _, err := x.queries.Tables.Declaration(limited, d.Name); err != nil && x.has(Table, d.Name) {
 			hidden++
 		}
 	}
-	all, other := x.queries.Queries(ctx)
+	all, other := x.queries.SQL.Queries(ctx)
 	for _, q := range all {
-		if _, err := x.queries.Query(limited, q.Name); fault.KindOf(err) == fault.Forbidden && x.has(Query, q.Name) {
+		if _, err := x.queries.SQL.Query(limited, q.Name); fault.KindOf(err) == fault.Forbidden && x.has(Query, q.Name) {
 			hidden++
 		}
 	}
@@ -105,8 +105,8 @@ func (x *export) warn(format string, args ...any) {
 
 // addTables adds the schemas, the tables and the views.
 func (x *export) addTables(ctx context.Context) error {
-	schemas, err := x.queries.Schemas(ctx)
-	declared, other := x.queries.Declarations(ctx)
+	schemas, err := x.queries.Tables.Schemas(ctx)
+	declared, other := x.queries.Tables.Declarations(ctx)
 	implied, third := x.impliedTables(ctx)
 	for _, name := range schemas {
 		if x.has(Schema, name) {
@@ -115,7 +115,7 @@ func (x *export) addTables(ctx context.Context) error {
 	}
 	for _, d := range slices.AppendSeq(declared, maps.Values(implied)) {
 		if x.has(Table, d.Name) {
-			x.add(sqlFolder, d.Name, x.declarationText(x.queries.Explicit(ctx, d)))
+			x.add(sqlFolder, d.Name, x.declarationText(x.queries.SQL.Explicit(ctx, d)))
 		}
 	}
 	return cmp.Or(err, other, third)
@@ -132,7 +132,7 @@ func (s *site) declarationText(d *sqltable.Definition) string {
 }
 
 func (x *export) addQueries(ctx context.Context) error {
-	all, err := x.queries.Queries(ctx)
+	all, err := x.queries.SQL.Queries(ctx)
 	for _, q := range all {
 		if !x.has(Query, q.Name) {
 			continue
@@ -146,7 +146,7 @@ func (x *export) addQueries(ctx context.Context) error {
 		if slices.ContainsFunc(v.Sinks, func(s sink.Sink) bool { return s.Address != "" }) {
 			x.warn("the file of query %q has the address of its sink, which may contain a secret", q.Name)
 		}
-		messages := x.queries.InferredMessages(ctx, v)
+		messages := x.queries.Status.InferredMessages(ctx, v)
 		for _, topic := range slices.Sorted(maps.Keys(messages)) {
 			x.warn("query %q reads topic %q as %s, which was inferred; a cluster without records chooses the first message "+
 				`with the fields that the query names, unless it has the option "message"`, q.Name, topic, messages[topic])
@@ -164,7 +164,7 @@ func (x *export) addQueries(ctx context.Context) error {
 func (s *site) queryText(ctx context.Context, q *catalogue.Query) (Kind, string) {
 	v := cmp.Or(q.Rebuild, q)
 	topic, isTopic := s.topics.Topic(q.Name)
-	declared, _ := s.queries.Declaration(ctx, q.Name) // after an error, the spec is right too
+	declared, _ := s.queries.Tables.Declaration(ctx, q.Name) // after an error, the spec is right too
 	if statement, exact := statements.StatementOf(v); exact && v.Text == "" && declared == nil &&
 		(!isTopic || q.WinsName(topic)) {
 		return MaterializedView, withUnixLines(statement + ";\n")
@@ -196,7 +196,7 @@ func (x *export) addTopics(ctx context.Context) error {
 		if t.Internal || t.Source() != "" || !x.has(Topic, t.Name) {
 			continue
 		}
-		if q, err := x.queries.Query(ctx, t.Name); err == nil && q.WinsName(t) && !q.WritesOwnName() {
+		if q, err := x.queries.SQL.Query(ctx, t.Name); err == nil && q.WinsName(t) && !q.WritesOwnName() {
 			x.warn("topic %q is left out, because its name means the query that had it first", t.Name)
 			continue
 		}

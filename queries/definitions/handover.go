@@ -52,7 +52,7 @@ func (t *trial) sinkChanges(ctx context.Context, cluster *site) (leaving, arrivi
 
 // appenders returns the queries of a site that have an appending sink, and that the run changes.
 func (t *trial) appenders(ctx context.Context, at *site) (list []*candidate, _ error) {
-	all, err := at.queries.Queries(ctx)
+	all, err := at.queries.SQL.Queries(ctx)
 	for _, q := range all {
 		if v := cmp.Or(q.Rebuild, q); t.actionOf(q.Name) != "" && canBeRenamed(v) && v.AppendingSink() != nil {
 			list = append(list, newCandidate(v))

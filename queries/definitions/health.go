@@ -22,9 +22,9 @@ func (t *trial) warnOfMisfits(ctx context.Context, steps []*step) {
 		switch kind := s.identity().kind; {
 		case s.file == nil || s.unchecked || t.actionOn(s.identity()) == Create:
 		case kind == Table:
-			reason = t.site.trial.DeclarationProblem(ctx, s.name)
+			reason = t.site.trial.DryRun.DeclarationProblem(ctx, s.name)
 		case kind == Query:
-			reason = t.site.trial.QueryProblem(ctx, s.name)
+			reason = t.site.trial.DryRun.QueryProblem(ctx, s.name)
 		}
 		if reason != "" {
 			t.warn(audience.Text(fmt.Sprintf("%s %q in %s no longer fits what it reads: %s", s.kind, s.name, s.file.Path,
@@ -57,7 +57,7 @@ func (r *run) warnOfStoppedTables() {
 func (r *run) warnOfQueries(ctx context.Context, cluster *site) {
 	audience := statements.AudienceOf(r.Guard, cluster.queries)
 	for _, name := range r.defined {
-		status, err := cluster.queries.Get(ctx, name)
+		status, err := cluster.queries.Status.Get(ctx, name)
 		if err != nil || audience.Hides(name) { // a dry run has not created it
 			continue
 		}
@@ -71,7 +71,7 @@ func (r *run) warnOfQueries(ctx context.Context, cluster *site) {
 		case stale != nil && !stale.Delays() && !isReplaced:
 			r.warn(audience.Text(fmt.Sprintf("query %q is stale: %s; %s", name, stale.Message, stale.Advice)))
 		}
-		if q, err := cluster.queries.Query(ctx, name); err == nil && status.Rebuild == nil {
+		if q, err := cluster.queries.SQL.Query(ctx, name); err == nil && status.Rebuild == nil {
 			for _, text := range monitor.Messages(monitor.LeftOut(monitor.SubjectOf(q), &status.Rows)) {
 				r.warn(text)
 			}

@@ -54,7 +54,7 @@ func (s *statement) compareWithImplied(ctx context.Context, at *site) error {
 
 // omittedFields returns the fields in the newest records of an undeclared topic for which create has no column.
 func (s *site) omittedFields(ctx context.Context, topic string, create *sql.CreateTable) (names []string) {
-	sampled, err := s.queries.Resolve(ctx, sqltable.Request{Name: topic})
+	sampled, err := s.queries.SQL.Resolve(ctx, sqltable.Request{Name: topic})
 	if err != nil { // there are no records to infer fields from
 		return nil
 	}
@@ -70,9 +70,9 @@ func (s *site) omittedFields(ctx context.Context, topic string, create *sql.Crea
 // impliedTables returns the implied tables by name. A materialized view gives the columns that it was created with, and
 // any other view those of the newest records.
 func (s *site) impliedTables(ctx context.Context) (map[string]*sqltable.Definition, error) {
-	all, err := s.queries.Queries(ctx)
-	declared, other := s.queries.Declarations(ctx)
-	kinds, words := s.queries.TableKinds(ctx), map[string]bool{}
+	all, err := s.queries.SQL.Queries(ctx)
+	declared, other := s.queries.Tables.Declarations(ctx)
+	kinds, words := s.queries.Tables.TableKinds(ctx), map[string]bool{}
 	for name, kind := range kinds {
 		if kind == sqltable.Topic {
 			words[sqltext.LastWord(name)] = true
@@ -108,8 +108,8 @@ func (s *site) impliedTables(ctx context.Context) (map[string]*sqltable.Definiti
 
 // bind returns the tables that a view names. One that no longer works names what comes before its error.
 func (s *site) bind(ctx context.Context, view *sqltable.Definition) *sqltable.Pins {
-	tables := s.queries.Tables(ctx, true)
-	if parsed, err := sql.ParseSelect(s.queries.Explicit(ctx, view).Select); err == nil {
+	tables := s.queries.SQL.Tables(ctx, true)
+	if parsed, err := sql.ParseSelect(s.queries.SQL.Explicit(ctx, view).Select); err == nil {
 		_, _ = sql.Bind(parsed, sql.Options{Catalog: tables, Once: true})
 	}
 	return tables.Pins()

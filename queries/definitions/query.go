@@ -51,15 +51,15 @@ func (q *querySpec) apply(ctx context.Context, at *site) (result change.Redefine
 			return result, err
 		}
 	}
-	if _, err = at.queries.Query(ctx, q.name); fault.KindOf(err) == fault.NotFound {
-		_, result.Warnings, _, err = at.queries.Create(ctx, q.body)
+	if _, err = at.queries.SQL.Query(ctx, q.name); fault.KindOf(err) == fault.NotFound {
+		_, result.Warnings, _, err = at.queries.Changes.Create(ctx, q.body)
 	} else if err == nil {
-		result, err = at.queries.Redefine(ctx, change.Redefinition{
+		result, err = at.queries.Changes.Redefine(ctx, change.Redefinition{
 			Name: q.name, Spec: q.body, AllowLoss: q.AllowLoss, FromNow: q.fromNow(),
 		})
 	}
 	if err == nil {
-		result.Warnings = append(result.Warnings, at.queries.AwaitBegin(ctx, q.name)...)
+		result.Warnings = append(result.Warnings, at.queries.Changes.AwaitBegin(ctx, q.name)...)
 	}
 	audience := statements.AudienceOf(at.Guard, at.queries)
 	result.Warnings = audience.Texts(result.Warnings)

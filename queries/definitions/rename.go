@@ -28,7 +28,7 @@ func (s *Service) planWithRenames(ctx context.Context, request Request, cluster 
 	}
 	// Queries that compute different rows are paired only with FromNow, or if dropping and creating them is refused.
 	renames := pair(slices.DeleteFunc(slices.Clone(orphans), func(c *candidate) bool {
-		return cluster.queries.IsReproducible(c.Query)
+		return cluster.queries.Changes.IsReproducible(c.Query)
 	}), created, request.FromNow || refused != nil)
 	if renames == nil {
 		return first, cmp.Or(refused, first.checkResends(orphans, created))
@@ -52,7 +52,7 @@ func (s *Service) planWithRenames(ctx context.Context, request Request, cluster 
 
 // hasResults reports whether a query may have given rows to its sink.
 func (s *site) hasResults(ctx context.Context, name string) bool {
-	status, err := s.queries.Get(ctx, name)
+	status, err := s.queries.Status.Get(ctx, name)
 	return err != nil || status.Rows.Out > 0 || status.ResultsFrom > 0
 }
 
@@ -102,9 +102,9 @@ func (n renaming) show(ctx context.Context, at *site) (string, error) {
 
 // apply also succeeds if a concurrent run has made the same rename.
 func (n renaming) apply(ctx context.Context, at *site) (change.Redefined, error) {
-	err := at.queries.Rename(ctx, n.from.Name, n.to.Name)
+	err := at.queries.Changes.Rename(ctx, n.from.Name, n.to.Name)
 	if err != nil {
-		if q, missing := at.queries.Query(ctx, n.to.Name); missing == nil && cmp.Or(q.Rebuild, q).ID == n.from.ID {
+		if q, missing := at.queries.SQL.Query(ctx, n.to.Name); missing == nil && cmp.Or(q.Rebuild, q).ID == n.from.ID {
 			err = nil
 		}
 	}
@@ -118,7 +118,7 @@ func (t *trial) rename(ctx context.Context, cluster *site) error {
 	for _, n := range t.renames {
 		s := &step{name: n.to.Name, object: n}
 		s.kind, _ = t.site.queryText(ctx, n.to.Query)
-		readers, err := cluster.queries.Readers(n.from.Name)
+		readers, err := cluster.queries.Dependencies.Readers(n.from.Name)
 		if slices.ContainsFunc(readers, func(name string) bool { return !t.has(Query, name) }) {
 			err = fmt.Errorf("a query whose name does not begin with %q reads query %q", t.Prefix, n.from.Name)
 		}
@@ -156,10 +156,10 @@ func (t *trial) checkOldNames(ctx context.Context, cluster *site) error {
 	var problems []Problem
 	for _, n := range t.renames {
 		from, to := n.from.Name, n.to.Name
-		known := slices.Concat(cluster.queries.BrokenViews(ctx, from), cluster.queries.BrokenViews(ctx, to))
-		broken := slices.Concat(t.site.queries.BrokenViews(ctx, from), t.site.queries.BrokenViews(ctx, to))
-		for _, name := range t.site.queries.QueriesNaming(to) {
-			q, err := t.site.queries.Query(ctx, name)
+		known := slices.Concat(cluster.queries.Changes.BrokenViews(ctx, from), cluster.queries.Changes.BrokenViews(ctx, to))
+		broken := slices.Concat(t.site.queries.Changes.BrokenViews(ctx, from), t.site.queries.Changes.BrokenViews(ctx, to))
+		for _, name := range t.site.queries.Dependencies.QueriesNaming(to) {
+			q, err := t.site.queries.SQL.Query(ctx, name)
 			if err != nil {
 				return err
 			}

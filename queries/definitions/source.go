@@ -97,7 +97,7 @@ func (s *sourceSpec) changeTables(ctx context.Context, at *site, accepted source
 			next[table.Topic] = nil
 		}
 	}
-	return at.trial.ChangeTables(ctx, s.spec.Name, next)
+	return at.trial.DryRun.ChangeTables(ctx, s.spec.Name, next)
 }
 
 // awaitColumns waits until the running source has the columns that the trial has expected. If it does not get them in

@@ -81,7 +81,7 @@ func (r *run) dropStep(kind Kind, name string) *step {
 func (s *statement) show(ctx context.Context, at *site) (text string, err error) {
 	switch s.kind {
 	case Schema:
-		schemas, err := at.queries.Schemas(ctx)
+		schemas, err := at.queries.Tables.Schemas(ctx)
 		if slices.Contains(schemas, s.name) {
 			text = schemaText(s.name)
 		}
@@ -89,9 +89,9 @@ func (s *statement) show(ctx context.Context, at *site) (text string, err error)
 	case MaterializedView, Query:
 		return at.showQuery(ctx, s.name)
 	}
-	d, err := at.queries.Declaration(ctx, s.name)
+	d, err := at.queries.Tables.Declaration(ctx, s.name)
 	if d != nil {
-		return at.declarationText(at.queries.Explicit(ctx, d)), nil
+		return at.declarationText(at.queries.SQL.Explicit(ctx, d)), nil
 	}
 	if err == nil && at.trial != nil {
 		err = s.compareWithImplied(ctx, at)
@@ -126,7 +126,7 @@ func (s *statement) apply(ctx context.Context, at *site) (result change.Redefine
 
 // showQuery is object.show for a query.
 func (s *site) showQuery(ctx context.Context, name string) (text string, _ error) {
-	q, err := s.queries.Query(ctx, name)
+	q, err := s.queries.SQL.Query(ctx, name)
 	if fault.KindOf(err) == fault.NotFound {
 		return "", nil
 	} else if err != nil {

@@ -38,7 +38,7 @@ func (t *trial) candidates(ctx context.Context, cluster *site) (orphans, created
 	for _, name := range t.defined {
 		missing[name] = true
 	}
-	all, err := cluster.queries.Queries(ctx)
+	all, err := cluster.queries.SQL.Queries(ctx)
 	for _, q := range all {
 		if v := cmp.Or(q.Rebuild, q); !missing[q.Name] && t.has(Query, q.Name) && canBeRenamed(v) {
 			orphans = append(orphans, newCandidate(v))
@@ -49,7 +49,7 @@ func (t *trial) candidates(ctx context.Context, cluster *site) (orphans, created
 		if !missing[name] {
 			continue
 		}
-		if q, err := t.site.queries.Query(ctx, name); err == nil && canBeRenamed(q) { // otherwise its step has failed
+		if q, err := t.site.queries.SQL.Query(ctx, name); err == nil && canBeRenamed(q) { // otherwise its step has failed
 			created = append(created, newCandidate(q))
 		}
 	}

@@ -42,7 +42,7 @@ type trial struct {
 	site    *site
 	needed  []*step
 	awaited []string
-	// unsettled is manage.Manager.Unsettled of the cluster.
+	// unsettled is change.Service.Unsettled of the cluster.
 	unsettled map[string]bool
 }
 
@@ -55,8 +55,8 @@ func (r *run) withDrops(ctx context.Context, cluster *site, steps []*step) ([]*s
 	for _, n := range r.renames {
 		kept[identity{Query, n.from.Name}] = Query
 	}
-	declared, err := cluster.queries.Declarations(ctx)
-	all, other := cluster.queries.Queries(ctx)
+	declared, err := cluster.queries.Tables.Declarations(ctx)
+	all, other := cluster.queries.SQL.Queries(ctx)
 	for _, d := range declared {
 		if d.Kind == sqltable.View && r.has(View, d.Name) && kept[identity{Table, d.Name}] != View {
 			steps = append(steps, r.dropStep(View, d.Name))
@@ -134,7 +134,7 @@ func (t *trial) tryOne(ctx context.Context, s *step) error {
 	}
 	result, err := s.apply(ctx, t.site)
 	if err == nil {
-		err = t.site.trial.Switch(ctx, result.Awaited)
+		err = t.site.trial.DryRun.Switch(ctx, result.Awaited)
 	}
 	if err != nil {
 		return err
@@ -214,7 +214,7 @@ func (t *trial) note(s *step, before, after string) {
 func (t *trial) noteRebuilds(ctx context.Context, result change.Redefined) {
 	for _, name := range result.Rebuilt {
 		s := &step{kind: Query, name: name}
-		if q, err := t.site.queries.Query(ctx, name); err == nil {
+		if q, err := t.site.queries.SQL.Query(ctx, name); err == nil {
 			s.kind, _ = t.site.queryText(ctx, q)
 		}
 		if c := t.change(s, Rebuild); c.Action == Alter {

@@ -1,13 +1,11 @@
 // Package manage is the entry point to continuous queries. Its Manager connects the packages that create, run, inspect
-// and delete queries, and offers their calls as one API.
+// and delete queries.
 package manage
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
-	"time"
 
 	"leat/internal/fault"
 	"leat/internal/memory"
@@ -38,13 +36,19 @@ import (
 	"leat/queries/stored/sqlcatalog"
 )
 
+// TopicAdmin adds to bus.Topics the calls that list, create and delete topics.
+type TopicAdmin interface {
+	sqlcatalog.TopicAdmin
+	cleanup.TopicDeleter
+}
+
 // ManagerConfig configures a Manager. Topics, Docs, Clock and Owner are required.
 type ManagerConfig struct {
 	Topics TopicAdmin
 	Docs   bus.ShardedDocs
-	Sinks  topic.Producer  // topics for sinks; nil if no query has one
-	Spaces sink.Namespaces // namespaces for sinks; nil if no query has one
-	Values Values          // namespaces for lookups; nil if no query has one
+	Sinks  topic.Producer    // topics for sinks; nil if no query has one
+	Spaces sink.Namespaces   // namespaces for sinks; nil if no query has one
+	Values engine.Namespaces // namespaces for lookups; nil if no query has one
 	// SinkKinds are the kinds of sinks that specs may name, with their drivers. SinkKinds must be set if any spec has a
 	// "sink" field; otherwise parsing the spec panics.
 	SinkKinds sink.Kinds
@@ -57,7 +61,7 @@ type ManagerConfig struct {
 	Leaders supervisor.Leaders
 	// NodeName is the name of this node. Nodes is nil if there are no other nodes.
 	NodeName string
-	Nodes    Nodes
+	Nodes    runner.Nodes
 	// CommitRate limits the number of small epoch commits per second, summed over all queries; see package turns. 0
 	// means no limit.
 	CommitRate int
@@ -94,10 +98,7 @@ type ManagerConfig struct {
 	SourceProgress func(name string) (source.Progress, error)
 	// MirrorSources gives access to the Kafka sources, and is nil if there are none. If it is set, SourceProgress must
 	// be set too.
-	MirrorSources MirrorSources
-	// SourceOrigin describes the origin of a topic that a source fills: the kind of source, its connection, and the
-	// name of the external table or topic. It may be nil.
-	SourceOrigin func(topic string) (kind, connection, name string, ok bool)
+	MirrorSources mirrors.Sources
 	// ZoneBytes is the size of the blocks of records that a table scan can skip, or 0 for the default. Tests set a
 	// small value.
 	ZoneBytes int32
@@ -115,77 +116,39 @@ func (c *ManagerConfig) node() supervisor.Node {
 	return supervisor.Node{Leaders: c.Leaders, Clock: c.Clock, Logger: c.Logger}
 }
 
-// nodeOf returns the name of the node that runs the queries of shard, or "" if there is none.
-func (c *ManagerConfig) nodeOf(shard uint64) string {
-	switch {
-	case c.node().Leads(shard):
-		return c.NodeName
-	case c.Nodes == nil:
-		return ""
-	}
-	return c.Nodes.LeaderName(shard)
-}
-
-// usualNodeOf returns the name of the node that runs the queries of shard while all nodes are healthy, or "" if there
-// is none.
-func (c *ManagerConfig) usualNodeOf(shard uint64) string {
-	if c.Nodes == nil {
-		return c.nodeOf(shard)
-	}
-	return cmp.Or(c.Nodes.UsualLeaderName(shard), c.nodeOf(shard))
-}
-
-// values returns the key-value namespaces for lookups, or nil if there are none. Reads from them are canceled when ctx
-// ends.
-func (c *ManagerConfig) values(ctx context.Context) engine.Values {
-	if c.Values == nil {
-		return nil
-	}
-	return jobValues{c.Values, ctx}
-}
-
-// driver returns the sink driver that writes to the given target.
-func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
-	if to.Kind == topic.Kind.Selector() {
-		return topic.Driver{Topics: c.Sinks, Formats: c.Formats}
-	}
-	return c.SinkKinds.Driver(to)
-}
-
 // Manager creates, runs, inspects and deletes continuous queries. Queries run only during a call of Run. It is safe for
 // concurrent use.
 //
-// A Manager only connects its components (see wiring.go) and promotes their methods. The components share the
-// catalogue, which serializes all changes to queries.
+// A Manager only connects its parts, see wiring.go. Callers use the parts directly. The parts share the catalogue,
+// which serializes all changes to queries.
 type Manager struct {
-	*change.Service     // creates, changes and deletes queries
-	*dependencies.Graph // finds queries by what they read and write
-	*status.Reader      // reports their status, history and staleness
-	*fetch.Fetcher      // reads results, late rows and dead letters
-	*view.Views         // serves the latest row of each key
-	*preview.Previewer  // runs previews, and looks into open windows
-	*runner.ReplayGuard // says which records must not be deleted yet
-	*sqlTables          // resolves and declares SQL tables
+	Changes      *change.Service     // creates, changes and deletes queries
+	Dependencies *dependencies.Graph // finds queries by what they read and write
+	Status       *status.Reader      // reports their status, history and staleness
+	Logs         *fetch.Fetcher      // reads results, late rows and dead letters
+	Views        *view.Views         // serves the latest row of each key
+	Previews     *preview.Previewer  // runs previews, and looks into open windows
+	Snapshots    *snapshot.Reader    // reads the current rows of tables for one-off statements
+	Tables       *sqlcatalog.Catalog // lists and declares SQL tables and schemas
+	SQL          *SQL                // resolves the tables of statements, and compiles statements
+	Replays      *runner.ReplayGuard // says which records must not be deleted yet
+	Runner       *runner.Runner      // runs the jobs of this node
 
-	// These parts work in the background.
-	runner  *runner.Runner
-	cleaner *cleanup.Cleaner
-
+	cleaner   *cleanup.Cleaner
 	config    ManagerConfig
 	catalogue *catalogue.Catalogue
-	tables    *sqlcatalog.Catalog
 	writers   *writers.Index
 	moments   *moments.Finder
-	snapshots *snapshot.Reader
 	mirrors   *mirrors.Reader     // nil without MirrorSources
 	budget    *statebudget.Budget // nil if there is no common limit
-	isTrial   bool
 
 	applied []*catalogue.Query // the list that was last passed to the runner; owned by reconcile
 }
 
 // NewManager returns a Manager. Nothing runs before Run is called.
-func NewManager(c ManagerConfig) *Manager {
+func NewManager(c ManagerConfig) *Manager { return newManager(c, false) }
+
+func newManager(c ManagerConfig, dryRun bool) *Manager {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -193,7 +156,7 @@ func NewManager(c ManagerConfig) *Manager {
 	m := &Manager{config: c}
 	m.wireMirrors()
 	m.wireRunning()
-	m.wireCalls()
+	m.wireCalls(dryRun)
 	return m
 }
 
@@ -210,25 +173,16 @@ func (m *Manager) Run(ctx context.Context) error {
 			Default: c.Results, Logs: m.cleaner.Logs, Views: m.Views, Pins: c.Moments,
 		}).Run)
 	}
-	background.Go(m.RunViews)
-	background.Go(m.RunRebuilds)
-	background.Go(m.RunHistory)
+	background.Go(m.Views.RunViews)
+	background.Go(m.Changes.RunRebuilds)
+	background.Go(m.Status.RunHistory)
 	background.Go(m.cleaner.RunOrphanScan)
-	m.runner.Run(ctx, m.reconcile)
+	m.Runner.Run(ctx, m.reconcile)
 	return nil
 }
 
 // SinkKinds returns the kinds of sinks that specs may name.
 func (m *Manager) SinkKinds() sink.Kinds { return m.config.SinkKinds }
-
-// Runs returns the runs of this node, for inspection.
-func (m *Manager) Runs() runner.Runs { return m.runner }
-
-// WakeJob tells a job on this node that a client is waiting for its results; see runner.Runner.WakeJob. Other nodes
-// call it.
-func (m *Manager) WakeJob(id string, watch time.Duration) (found bool) {
-	return m.runner.WakeJob(id, watch)
-}
 
 // Mover returns the mover that takes queries to other shards.
 func (m *Manager) Mover() shardmove.Mover { return shardmove.New(m.config.Topics, m.catalogue) }
@@ -240,12 +194,12 @@ func (m *Manager) reconcile(ctx context.Context) error {
 	list, failed := m.catalogue.All()
 	if fault.Retryable(failed) {
 		// Another node has not answered. The known queries keep running, and still follow the leaders of their shards.
-		m.runner.Apply(ctx, m.applied)
+		m.Runner.Apply(ctx, m.applied)
 		return failed
 	}
 	m.applied = list
-	m.PruneAges(list)
-	m.runner.Apply(ctx, list)
+	m.Status.PruneAges(list)
+	m.Runner.Apply(ctx, list)
 	if err := m.cleaner.CleanUp(ctx, list, sequence); err != nil {
 		failed = err
 	}

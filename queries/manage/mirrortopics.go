@@ -11,15 +11,6 @@ import (
 	"leat/queries/source/mirrors"
 )
 
-// MirrorSources is what queries need to read the topics of Kafka sources.
-type MirrorSources interface {
-	Locate(topic string, p int32) (bus.Location, bool)
-	// Await waits until the given topics of the named source have caught up with Kafka; see source.Manager.Await.
-	Await(ctx context.Context, name string, topics []bus.Topic) error
-	// OffsetAtTimestamp finds a record by its producer's timestamp. If ctx ends, the next call continues the search.
-	OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)
-}
-
 // timestampSearchTimeout limits one search for a timestamp.
 const timestampSearchTimeout = 5 * time.Second
 
@@ -27,7 +18,7 @@ const timestampSearchTimeout = 5 * time.Second
 type mirrorTopics struct {
 	TopicAdmin
 	mirrors *mirrors.Reader
-	sources MirrorSources
+	sources mirrors.Sources
 }
 
 // wireMirrors wraps config.Topics in mirrorTopics if there are Kafka sources. It must therefore run before the other
@@ -38,7 +29,7 @@ func (m *Manager) wireMirrors() {
 		return
 	}
 	m.mirrors = mirrors.NewReader(mirrors.Config{
-		Topics: c.Topics, Docs: c.Docs, Now: c.Clock.Now, Origins: m.upstreamMirrors, Locate: c.MirrorSources.Locate,
+		Topics: c.Topics, Docs: c.Docs, Clock: c.Clock, Origins: m.upstreamMirrors, Sources: c.MirrorSources,
 	})
 	c.Topics = mirrorTopics{c.Topics, m.mirrors, c.MirrorSources}
 }

@@ -11,7 +11,7 @@ import (
 // no queries.
 type Trial struct {
 	*Manager
-	change.DryRun
+	DryRun   change.DryRun
 	base     *Manager
 	sequence uint64 // base's catalogue sequence when the trial began
 }
@@ -30,10 +30,9 @@ func (m *Manager) Trial(docs *overlay.Documents, topics *overlay.Topics, formats
 	c.Topics, c.Sinks, c.Settings = topics, topics, topics.Settings
 	c.Stores, c.Crashes = nil, nil
 	c.Memory = nil // the pools would keep the trial from being garbage collected
-	trial := NewManager(c)
+	trial := newManager(c, true)
 	trial.catalogue.Inherit(m.catalogue)
-	trial.isTrial = true
-	return Trial{trial, change.NewDryRun(trial.Service), m, m.catalogue.Sequence()}
+	return Trial{trial, change.NewDryRun(trial.Changes), m, m.catalogue.Sequence()}
 }
 
 // Overtaken reports whether the real catalogue has changed since the dry run began, for example because a rebuild has

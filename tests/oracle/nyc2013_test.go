@@ -295,7 +295,7 @@ func (f *flightTable) onNode(t *testing.T, n int) {
 		}
 	}()
 	for _, q := range flightQueries() {
-		if _, _, _, err := manager.Create(ctx, q.spec("")); err != nil {
+		if _, _, _, err := manager.Changes.Create(ctx, q.spec("")); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -338,11 +338,11 @@ func collect(t *testing.T, ctx context.Context, m *manage.Manager, name string, 
 	t.Helper()
 	var list []string
 	for at := log.Offset(0); ; {
-		changed, err := m.WaitResults(name, at)
+		changed, err := m.Logs.WaitResults(name, at)
 		if err != nil {
 			t.Fatal(err)
 		}
-		rows, err := m.Rows(name, of, at, 1000, memory.Unmetered)
+		rows, err := m.Logs.Rows(name, of, at, 1000, memory.Unmetered)
 		if err != nil || rows.Stopped != nil {
 			t.Fatal(err, rows.Stopped)
 		}

@@ -467,7 +467,7 @@ func TestRenamedLabels(t *testing.T) {
 			}
 			stop()
 			last := way[strings.LastIndex(way, "|")+1:]
-			s.check(s.send(s.Rebuild, specOfWay("q", strings.TrimSpace(strings.ReplaceAll(last, "paid", c.paid)))))
+			s.check(s.send(s.Changes.Rebuild, specOfWay("q", strings.TrimSpace(strings.ReplaceAll(last, "paid", c.paid)))))
 			if got := s.result("q"); got != before || s.status("q").Stale != nil {
 				t.Errorf("after the edit, the query has %s and the age %+v, want %s", got, s.status("q").Stale, before)
 			}
@@ -507,7 +507,7 @@ func TestLabelsOfOldRecords(t *testing.T) {
 
 		last := strings.TrimSpace(way[strings.LastIndex(way, "|")+1:])
 		both := specOfWay("q", strings.ReplaceAll(last, "'paid'", "'paid', 'settled'"))
-		_, warnings, _, err := s.Rebuild(t.Context(), []byte(both))
+		_, warnings, _, err := s.Changes.Rebuild(t.Context(), []byte(both))
 		s.check(err)
 		if strings.Contains(strings.Join(warnings, "\n"), "adapted") {
 			t.Errorf("the rebuild has the warnings %q", warnings)
@@ -533,15 +533,15 @@ func TestEditAfterARenamedLabel(t *testing.T) {
 		s.create(named("q", stream+`"v == 'paid'"`))
 		s.create(sqlSpec("through", "SELECT * FROM paid"))
 		s.migrate(relabel("paid", "settled"), `"open"`, `"settled"`)
-		s.check(s.send(s.Edit, named("q", stream+`"v == 'paid'","results":{"ttl":"1d"}`)))
+		s.check(s.send(s.Changes.Edit, named("q", stream+`"v == 'paid'","results":{"ttl":"1d"}`)))
 		s.wantStopped(`{"id":1}`, `renamed to "settled"`)
-		s.check(s.send(s.Edit, named("q", stream+`"v in ['paid', 'sent']"`)))
+		s.check(s.send(s.Changes.Edit, named("q", stream+`"v in ['paid', 'sent']"`)))
 		s.wantStopped(`{"id":1}`, `renamed to "settled"`)
-		s.check(s.send(s.Edit, named("q", stream+`"v in ['paid', 'settled']"`)))
+		s.check(s.send(s.Changes.Edit, named("q", stream+`"v in ['paid', 'settled']"`)))
 		s.wantRows("q", `{"id":1}`, `{"id":2}`)
 
 		s.wantTable("through", `{"id":1}`)
-		_, warnings, _, err := s.Rebuild(t.Context(), []byte(sqlSpec("through", "SELECT * FROM paid")))
+		_, warnings, _, err := s.Changes.Rebuild(t.Context(), []byte(sqlSpec("through", "SELECT * FROM paid")))
 		s.check(err)
 		if !strings.Contains(strings.Join(warnings, "\n"), "the spec has not been adapted") {
 			t.Errorf("the rebuild has the warnings %q", warnings)

@@ -20,12 +20,12 @@ import (
 // diagnostics returns the error or the warnings for a spec. It checks that a preview has the same warnings.
 func (m *managed) diagnostics(text string) string {
 	m.t.Helper()
-	warnings, err := m.Validate(m.t.Context(), []byte(text))
+	warnings, err := m.Changes.Validate(m.t.Context(), []byte(text))
 	if err != nil {
 		return err.Error()
 	}
 	if len(warnings) > 0 {
-		if p, err := m.Preview(m.t.Context(), []byte(text), 10, 10); err != nil || !slices.Equal(p.Mistakes, warnings) {
+		if p, err := m.Previews.Preview(m.t.Context(), []byte(text), 10, 10); err != nil || !slices.Equal(p.Mistakes, warnings) {
 			m.t.Errorf("%s has the warnings %q, and its preview %q, %v", text, warnings, p.Mistakes, err)
 		}
 	}
@@ -57,7 +57,7 @@ func (m *managed) wantRowsWithoutWarnings(members string, want ...string) {
 	if warnings := m.status("q").Warnings; !slices.Equal(got, want) || len(warnings) > 0 {
 		m.t.Errorf("%s has the rows %s and the warnings %q, want %s", members, got, warnings, want)
 	}
-	m.must(m.Delete)
+	m.must(m.Changes.Delete)
 }
 
 // fill creates a topic with some records.
@@ -124,7 +124,7 @@ func TestAdviceForTimesInText(t *testing.T) {
 				m.create(text)
 				settle()
 				message = m.firstFailure()
-				m.must(m.Delete)
+				m.must(m.Changes.Delete)
 			}
 			members = strings.NewReplacer("<", remedyIn(t, message, `; (\w+\()x\) makes`)[0], ">", ")").Replace(members)
 			if strings.Contains(message, `"time_zone"`) {
@@ -230,10 +230,10 @@ func TestAdviceForTablesAtOtherTimes(t *testing.T) {
 			parts := remedyIn(t, warning, `(?:("event_time": ".*?") and )?("table": (?:true|\{.*?\}))`)
 			s.create(text)
 			s.wantWarnings("q", warning)
-			if w := s.WhyNoRows(t.Context(), "q"); len(s.rowsOf("q")) == 0 && !strings.Contains(w.Advice, parts[1]) {
+			if w := s.Status.WhyNoRows(t.Context(), "q"); len(s.rowsOf("q")) == 0 && !strings.Contains(w.Advice, parts[1]) {
 				t.Errorf("%s: a reader is told %+v", text, w)
 			}
-			s.must(s.Delete)
+			s.must(s.Changes.Delete)
 			s.wantRowsWithoutWarnings(with(strings.Trim(parts[0]+","+parts[1], ",")), `{"v":7}`, `{"v":7}`)
 			s.wantRowsWithoutWarnings(strings.Replace(on+clicks, "clicks", "later", 1)+
 				strings.Replace(table("shop.t"), "@", `"table":{"ttl":"2d"}`, 1)+v, `{"v":7}`)
@@ -329,7 +329,7 @@ func TestOnlyTheCauseIsReported(t *testing.T) {
 		}
 		wantOnly := func(text, cause string) {
 			t.Helper()
-			_, _, problems := m.CompileSpec(t.Context(), []byte(text))
+			_, _, problems := m.Changes.CompileSpec(t.Context(), []byte(text))
 			if len(problems) != 1 || !strings.Contains(problems[0].Message, cause) {
 				t.Errorf("%.300s has the problems\n%.1000swant only %q", text, problems, cause)
 			}
@@ -383,7 +383,7 @@ func TestAdviceForSQL(t *testing.T) {
 		if !json.Valid([]byte(example)) {
 			t.Fatalf("the example is %s", example)
 		}
-		preview, err := m.Preview(t.Context(), []byte(example), 10, 10)
+		preview, err := m.Previews.Preview(t.Context(), []byte(example), 10, 10)
 		if err != nil {
 			t.Fatal(err)
 		}

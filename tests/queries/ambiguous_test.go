@@ -33,7 +33,7 @@ func TestHyphenatedFieldNames(t *testing.T) {
 		`sum(items, .sku)`:     "",
 	} {
 		spec := `{"name":"q","source":{"topic":"in"},"select":{"x":` + string(codecs.AppendJSONString(nil, text)) + `}}`
-		warnings, err := m.Validate(t.Context(), []byte(spec))
+		warnings, err := m.Changes.Validate(t.Context(), []byte(spec))
 		if err != nil || want == "" && len(warnings) > 0 || want != "" && (len(warnings) != 1 || !strings.Contains(warnings[0], want)) {
 			t.Errorf("%s: %q, %v; want %s", text, warnings, err, want)
 		}
@@ -76,7 +76,7 @@ func TestMistakenUnits(t *testing.T) {
 		`"select":{"r":"bytes/s"}`:         `bytes/s is a quotient in an expression`,
 		`"select":{"r":"app.k8s.io/name"}`: `it is written app.k8s["io/name"]`,
 	} {
-		warnings, err := m.Validate(t.Context(), []byte(`{"name":"q","source":{"topic":"in","until":"end"},`+rest+`}`))
+		warnings, err := m.Changes.Validate(t.Context(), []byte(`{"name":"q","source":{"topic":"in","until":"end"},`+rest+`}`))
 		if err != nil || want == "" && len(warnings) > 0 || want != "" && (len(warnings) != 1 || !strings.Contains(warnings[0], want)) {
 			t.Errorf("%s: %q, %v; want %s", rest, warnings, err, want)
 		}

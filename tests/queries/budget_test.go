@@ -68,7 +68,7 @@ func TestRebuildFailsBeforeTheCurrentVersion(t *testing.T) {
 		fill("other", 0, 5000)
 		b.SetTime(time.Now().UnixMilli())
 		spec := strings.Replace(liveSpec, `"in"`, `"other"`, 1)
-		_, _, _, err := m.Rebuild(t.Context(), []byte(spec))
+		_, _, _, err := m.Changes.Rebuild(t.Context(), []byte(spec))
 		synctest.Wait()
 		if s := m.status("q"); err != nil || s.Rebuild == nil || s.Rebuild.State != stateRunning || s.Rebuild.StateBytes < 200_000 {
 			t.Fatalf("%v, status %+v", err, s.Rebuild)
@@ -122,10 +122,10 @@ func TestSemantics04NodeBudget(t *testing.T) {
 		if s := m.status("first"); s.State != "running" || s.Rows.Out != 5000 {
 			t.Errorf("the first goes on: %+v", s)
 		}
-		if err := m.Pause(t.Context(), "second"); err != nil {
+		if err := m.Changes.Pause(t.Context(), "second"); err != nil {
 			t.Fatal(err)
 		}
-		if err := m.Resume(t.Context(), "second"); err != nil {
+		if err := m.Changes.Resume(t.Context(), "second"); err != nil {
 			t.Fatal(err)
 		}
 		if s := m.status("second"); s.State != "running" || s.Rows.In != 5000 {

@@ -29,7 +29,7 @@ func TestChanges(t *testing.T) {
 		querytest.Append(t, b, 0, `{"t":3,"k":"b"}`)
 		want = append(want, row("b", 2, 0))
 		m.wantResults(want...)
-		if got, err := m.View(t.Context(), "q", []string{"b"}, nil); err != nil || string(got) != row("b", 2, 0) {
+		if got, err := m.Views.View(t.Context(), "q", []string{"b"}, nil); err != nil || string(got) != row("b", 2, 0) {
 			t.Errorf("the view has %s, %v", got, err)
 		}
 		querytest.Append(t, b, 0, `{"t":12,"k":"b"}`)
@@ -62,7 +62,7 @@ func TestChangesEvery(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		rows, err := fetchtest.Results(m, "q", 0, 100)
+		rows, err := fetchtest.Results(m.Logs, "q", 0, 100)
 		if err != nil {
 			t.Fatal(err)
 		}

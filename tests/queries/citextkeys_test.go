@@ -42,7 +42,7 @@ func TestLookupOmitsAnImpliedCitext(t *testing.T) {
 		want := func(name, key, row string, kind fault.Kind) {
 			s.t.Helper()
 			settle()
-			got, err := s.View(s.t.Context(), name, strings.Fields(key), nil)
+			got, err := s.Views.View(s.t.Context(), name, strings.Fields(key), nil)
 			if string(got) != row || row == "" && fault.KindOf(err) != kind {
 				s.t.Errorf("%s has for %q the row %s, %v; want %s", name, key, got, err, row)
 			}
@@ -101,7 +101,7 @@ func TestRegroupedViewStopsWhenItsKeyIsNoLongerUnique(t *testing.T) {
 	withStaff(t, func(s *sourceScene) {
 		s.create(named("q", `"sql":"`+withBoss+`","sink":{"kv":"out","key":"email"}`))
 		settle()
-		s.check(s.Restart(s.t.Context(), "q"))
+		s.check(s.Changes.Restart(s.t.Context(), "q"))
 		s.wantTable("q", `{"email":"ben","id":1}`)
 		s.describe(idKey, staffColumns...)
 		s.commit(`1={"email":"ada","id":1}`, `2={"email":"ben","boss":"ADA","id":2}`, `"ada"=`, `"ben"=`)

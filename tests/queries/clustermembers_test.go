@@ -264,7 +264,7 @@ func (c *testCluster) placed(names []string) map[string][]string {
 				return err
 			}
 			for _, s := range c.all {
-				if runs := s.manager.Runs().Find(e.ID) != nil; runs != s.node.Leaders.Leads(e.Shard) || runs && c.owner(s, e) != s.id {
+				if runs := s.manager.Runner.Find(e.ID) != nil; runs != s.node.Leaders.Leads(e.Shard) || runs && c.owner(s, e) != s.id {
 					return fmt.Errorf("%s on %s: runs %t, leads %t, by the checkpoint it is on %q", name, s.id, runs, s.node.Leaders.Leads(e.Shard), c.owner(s, e))
 				} else if runs {
 					by[s.id] = append(by[s.id], name)
@@ -295,7 +295,7 @@ func (c *testCluster) remove(id string) {
 	}
 	c.settled()
 	c.eventually(id+" runs no query", func() error {
-		if n := s.manager.Runs().Len(); n > 0 {
+		if n := s.manager.Runner.Len(); n > 0 {
 			return fmt.Errorf("%d run", n)
 		}
 		return nil
@@ -347,7 +347,7 @@ func (c *testCluster) createQueries() (names []string) {
 			spec += `,"sink":{"topic":"sums"}`
 		}
 		c.eventually(name+" is made", func() error {
-			_, _, _, err := c.any().manager.Create(c.t.Context(), []byte(spec+"}"))
+			_, _, _, err := c.any().manager.Changes.Create(c.t.Context(), []byte(spec+"}"))
 			return err
 		})
 		shards[c.entry(c.any(), name).Shard] = true

@@ -31,7 +31,7 @@ func startBusyNode(t *testing.T, count int) *busyNode {
 	c, b := &busyNode{}, querytest.Bus(t, nil)
 	c.managed, c.other = startPair(t, b, func(c *manage.ManagerConfig) { c.CommitRate = 5 })
 	for i := range count {
-		c.on("one", c.Create, renamed(totalSpec, fmt.Sprint("q", i)))
+		c.on("one", c.Changes.Create, renamed(totalSpec, fmt.Sprint("q", i)))
 	}
 	b.Watch(func(t bus.Txn) {
 		if t.Shard == fakebus.DataShard {
@@ -82,7 +82,7 @@ func TestThrottledQueriesCountAsCaughtUp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		saved, a := c.status("q7").Checkpoint, c.Runs().Find(q.ID).Monitor().Activity()
+		saved, a := c.status("q7").Checkpoint, c.Runner.Find(q.ID).Monitor().Activity()
 		if a.Phase != activity.Resting || a.Settled == nil || *a.Settled != saved.Epoch {
 			t.Errorf("after epoch %d, the job reports %+v", saved.Epoch, a)
 		}
@@ -105,12 +105,12 @@ func TestFollowedQueriesGoFirst(t *testing.T) {
 	t.Parallel()
 	for name, follow := range map[string]func(c *busyNode) error{
 		"results": func(c *busyNode) error {
-			_, err := c.other.WaitResults("q7", 0)
+			_, err := c.other.Logs.WaitResults("q7", 0)
 			return err
 		},
 		"view of a reader": func(c *busyNode) error {
-			c.on("two", c.Create, `{"name":"reader","sql":"SELECT max(n) AS n FROM q7"}`)
-			s, err := c.other.FollowView(c.t.Context(), "reader", view.Order{}, "")
+			c.on("two", c.Changes.Create, `{"name":"reader","sql":"SELECT max(n) AS n FROM q7"}`)
+			s, err := c.other.Views.FollowView(c.t.Context(), "reader", view.Order{}, "")
 			for i := 0; i < 2 && err == nil; i++ { // the first call gives the current rows
 				err = s.Next(c.t.Context(), func(view.Change) error { return nil })
 			}

@@ -12,6 +12,7 @@ import (
 
 	"leat/connectors"
 	"leat/internal/testenv"
+	"leat/queries/engine"
 	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -45,7 +46,7 @@ func (l *fakeCrashLog) listed() []string {
 // crashingValues has namespaces that are slow to read. The suffix of a name is the delay. If the name begins with
 // "fatal", the process crashes after that delay.
 type crashingValues struct {
-	manage.Values
+	engine.Namespaces
 	crashed chan struct{}
 	crash   func()
 }
@@ -81,7 +82,7 @@ func newCrashingCluster(t *testing.T, nodes int, namespaces ...string) *crashing
 	for i, name := range namespaces {
 		spec := fmt.Sprintf(`{"name":"q%d","source":{"topic":"in"},"lookup":{"kv":%q,"key":"k","as":"v","type":"left"}}`,
 			i, name)
-		if _, _, _, err := m.Create(t.Context(), []byte(spec)); err != nil {
+		if _, _, _, err := m.Changes.Create(t.Context(), []byte(spec)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -91,13 +92,13 @@ func newCrashingCluster(t *testing.T, nodes int, namespaces ...string) *crashing
 func (c *crashingCluster) start(node int, leads bool) (*managed, *fakeCrashLog, *crashingValues) {
 	c.processes++
 	log := &fakeCrashLog{before: c.logs[node]}
-	values := &crashingValues{Values: &fakebus.Values{}, crashed: make(chan struct{})}
+	values := &crashingValues{Namespaces: &fakebus.Values{}, crashed: make(chan struct{})}
 	values.crash = sync.OnceFunc(func() { close(values.crashed) })
 	c.logs[node] = nil
 	m := startManager(c.t, c.bus, fmt.Sprint("process", c.processes), func(config *manage.ManagerConfig) {
 		config.Crashes, config.Values = log, values
 		if c.harmless {
-			config.Values = values.Values
+			config.Values = values.Namespaces
 		}
 		if !leads {
 			config.Leaders = nodeLeadership{&leadership{}, "follower"}
@@ -152,7 +153,7 @@ func TestCrashLoopPausesTheQuery(t *testing.T) {
 				if crashes < pauseAfter || crashes > c.crashes {
 					t.Errorf("%d crashes", crashes)
 				}
-				for i, s := range m.List(t.Context()) {
+				for i, s := range m.Status.List(t.Context()) {
 					if strings.HasPrefix(c.namespaces[i], "fatal") {
 						if s.State != statePaused || !strings.Contains(s.Error, "ran out of memory") ||
 							!strings.Contains(s.Error, "lower --max-state-bytes") {
@@ -175,7 +176,7 @@ func TestResumeAfterCrashes(t *testing.T) {
 		c := newCrashingCluster(t, 1, "fatal_1s")
 		resume := func(m *managed) {
 			m.stop()
-			if err := m.Resume(t.Context(), "q0"); err != nil {
+			if err := m.Changes.Resume(t.Context(), "q0"); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -108,7 +108,9 @@ func checkTables(t *testing.T, registry *formatstest.Registry, cases []tableCase
 	}
 }
 
-func (c *tableCase) run(t *testing.T, registry *formatstest.Registry, order string, partitions int) (string, status.Status) {
+func (c *tableCase) run(
+	t *testing.T, registry *formatstest.Registry, order string, partitions int,
+) (string, status.Status) {
 	b := querytest.Bus(t, make([][]string, partitions)...)
 	start := func() *managed {
 		return startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
@@ -138,7 +140,7 @@ func (c *tableCase) run(t *testing.T, registry *formatstest.Registry, order stri
 	}
 	defer m.stop()
 	synctest.Wait()
-	page, err := m.ViewInOrder(t.Context(), "q", view.Order{Limit: 100})
+	page, err := m.Views.ViewInOrder(t.Context(), "q", view.Order{Limit: 100})
 	if err != nil {
 		t.Fatal(err)
 	}

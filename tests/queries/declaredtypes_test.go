@@ -67,7 +67,7 @@ func TestEditOfAWriterKeepsTheTypesOfTables(t *testing.T) {
 		s.create(named("w", `"source":{"topic":"shop.t"},"select":{"id":"id"}`))
 		s.create(sqlSpec("q", "SELECT t.v FROM shop.t t JOIN s USING (id)", `"with":{"s":{`+fromW+`}}`))
 		s.wantColumns("q", "v integer")
-		s.check(s.send(s.Edit, named("w", `"source":{"topic":"shop.t"},"select":{"id":"id","v":"v"}`)))
+		s.check(s.send(s.Changes.Edit, named("w", `"source":{"topic":"shop.t"},"select":{"id":"id","v":"v"}`)))
 		s.wantColumns("q", "v integer")
 	})
 }

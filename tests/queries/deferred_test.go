@@ -67,7 +67,7 @@ func TestEditAfterACrashInABacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, restart := crashedInBacklog(t)
 		edited := strings.Replace(liveSpec, `"group_by"`, `"filter":"t % 2 == 1","group_by"`, 1)
-		if _, _, _, err := m.Edit(t.Context(), []byte(edited)); err != nil {
+		if _, _, _, err := m.Changes.Edit(t.Context(), []byte(edited)); err != nil {
 			t.Fatal(err)
 		}
 		m = restart()
@@ -87,28 +87,28 @@ func TestDeferredStateProtectsRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, restart := crashedInBacklog(t)
 		want := map[bus.TopicPartition][]bus.OffsetRange{{Topic: "in"}: {{From: 0, To: math.MaxInt64}}}
-		open, err := m.OpenWindows(t.Context(), "q", 10)
+		open, err := m.Previews.OpenWindows(t.Context(), "q", 10)
 		if err != nil {
 			t.Fatal(err)
 		}
 		querytest.WantRows(t, "open windows", open.Rows)
-		if got := m.Replayed(t.Context(), []string{"in"})[bus.TopicPartition{Topic: "in"}]; len(got) != 1 || got[0].To != 35 {
+		if got := m.Replays.Replayed(t.Context(), []string{"in"})[bus.TopicPartition{Topic: "in"}]; len(got) != 1 || got[0].To != 35 {
 			t.Errorf("a query that seems to be running keeps %v", got)
 		}
 		time.Sleep(4 * time.Second) // longer than a running query takes between two commits
 		for range 2 {
-			if got := m.Replayed(t.Context(), []string{"in"}); !reflect.DeepEqual(got, want) {
+			if got := m.Replays.Replayed(t.Context(), []string{"in"}); !reflect.DeepEqual(got, want) {
 				t.Errorf("the query keeps %v, want %v", got, want)
 			}
 			time.Sleep(30 * 24 * time.Hour)
 		}
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		if s := m.status("q"); !strings.Contains(fmt.Sprint(s.Warnings), `no records of "in"`) {
 			t.Errorf("warnings %q", s.Warnings)
 		}
-		m.must(m.Resume)
+		m.must(m.Changes.Resume)
 		m = restart()
-		if s, got := m.status("q"), m.Replayed(t.Context(), []string{"in"}); s.Rows.In != 60 || len(got) > 0 {
+		if s, got := m.status("q"), m.Replays.Replayed(t.Context(), []string{"in"}); s.Rows.In != 60 || len(got) > 0 {
 			t.Errorf("after %d records, the query would read %v again", s.Rows.In, got)
 		}
 		began := time.Now()
@@ -125,16 +125,16 @@ func TestPauseAfterACrashInABacklog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, restart := crashedInBacklog(t)
-		if err := m.Pause(t.Context(), "q"); err != nil {
+		if err := m.Changes.Pause(t.Context(), "q"); err != nil {
 			t.Fatal(err)
 		}
 		m = restart()
 		defer m.stop()
-		if s, got := m.status("q"), m.Replayed(t.Context(), []string{"in"}); s.State != statePaused || s.Rows.In != 35 ||
+		if s, got := m.status("q"), m.Replays.Replayed(t.Context(), []string{"in"}); s.State != statePaused || s.Rows.In != 35 ||
 			len(got) > 0 {
 			t.Errorf("the query is %s after %d records, and would read %v again", s.State, s.Rows.In, got)
 		}
-		if err := errors.Join(m.bus.Trim("in", 0, 35), m.Resume(t.Context(), "q")); err != nil {
+		if err := errors.Join(m.bus.Trim("in", 0, 35), m.Changes.Resume(t.Context(), "q")); err != nil {
 			t.Fatal(err)
 		}
 		m.wantResults(windowRow(0, 10), windowRow(10, 10), windowRow(20, 10), windowRow(30, 10), windowRow(40, 10))

@@ -18,7 +18,7 @@ import (
 // edit changes the spec of "q".
 func (m *managed) edit(spec string) (existing bool, err error) {
 	m.t.Helper()
-	_, _, existing, err = m.Edit(m.t.Context(), []byte(spec))
+	_, _, existing, err = m.Changes.Edit(m.t.Context(), []byte(spec))
 	synctest.Wait()
 	return existing, err
 }
@@ -56,7 +56,7 @@ func TestSemantics13EditKeepsState(t *testing.T) {
 		m = startManager(t, b, "three")
 		querytest.Append(t, b, 0, `{"t":23,"k":"a","v":9}`, `{"t":32,"k":"a"}`)
 		m.wantResults(firstRow, second, `{"k":"a","n":2,"window_start":20,"window_end":30}`)
-		plan, err := m.Plan(t.Context(), "q", "text")
+		plan, err := m.Status.Plan(t.Context(), "q", "text")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -252,7 +252,7 @@ func TestEditText(t *testing.T) {
 			if s.Text != text || s.Checkpoint.Generation != generation || s.State != stateRunning {
 				t.Errorf("text %q, generation %d, %s; want %q, %d", s.Text, s.Checkpoint.Generation, s.State, text, generation)
 			}
-			if listed := m.List(t.Context()); len(listed) != 1 || listed[0].Text != "" || !json.Valid(listed[0].Spec) {
+			if listed := m.Status.List(t.Context()); len(listed) != 1 || listed[0].Text != "" || !json.Valid(listed[0].Spec) {
 				t.Errorf("listed as %+v", listed)
 			}
 		}
@@ -279,19 +279,19 @@ func TestEditText(t *testing.T) {
 		m.stop()
 		m = startManager(t, b, "two")
 		want(changed, 3)
-		if err := m.Pause(t.Context(), "q"); err != nil {
+		if err := m.Changes.Pause(t.Context(), "q"); err != nil {
 			t.Fatal(err)
 		}
 		rebuilt := strings.Replace(changed, `"tumbling":10`, `"tumbling":5`, 1)
 		for _, text := range []string{rebuilt, "// five\n" + rebuilt} {
-			if _, _, _, err := m.Rebuild(t.Context(), []byte(text)); err != nil {
+			if _, _, _, err := m.Changes.Rebuild(t.Context(), []byte(text)); err != nil {
 				t.Fatal(err)
 			}
 			if s := m.status("q"); s.Text != changed || s.Rebuild == nil || s.Rebuild.Text != text {
 				t.Errorf("status during a rebuild: %+v", s)
 			}
 		}
-		if err := m.Resume(t.Context(), "q"); err != nil {
+		if err := m.Changes.Resume(t.Context(), "q"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -324,10 +324,10 @@ func TestStatefulNodesAreStored(t *testing.T) {
 		if _, err := m.edit(filtered); number(err) != first {
 			t.Error("the edit has changed the number")
 		}
-		if number(m.Restart(t.Context(), "q")) != first+1 {
+		if number(m.Changes.Restart(t.Context(), "q")) != first+1 {
 			t.Error("the restart has not numbered the operators again")
 		}
-		if _, _, _, err := m.Rebuild(t.Context(), []byte(liveSpec)); number(err) != first {
+		if _, _, _, err := m.Changes.Rebuild(t.Context(), []byte(liveSpec)); number(err) != first {
 			t.Error("the rebuild has not numbered the operators again")
 		}
 	})

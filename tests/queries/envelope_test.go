@@ -96,7 +96,7 @@ func inBothFormats(t *testing.T, test func(t *testing.T, m *managed)) {
 // previewText returns the rows and dead letters of a query separated by spaces, and its warnings.
 func (m *managed) previewText(spec string) (rows, warnings string) {
 	m.t.Helper()
-	p, err := m.Preview(m.t.Context(), []byte(`{"name":"q",`+spec+`}`), 100, 100)
+	p, err := m.Previews.Preview(m.t.Context(), []byte(`{"name":"q",`+spec+`}`), 100, 100)
 	if err != nil {
 		return err.Error(), ""
 	}
@@ -107,7 +107,7 @@ func (m *managed) previewText(spec string) (rows, warnings string) {
 	for _, letter := range p.DeadLetters {
 		texts = append(texts, string(letter))
 	}
-	_, found, _ := m.CompileSpec(m.t.Context(), []byte(`{"name":"q",`+spec+`}`))
+	_, found, _ := m.Changes.CompileSpec(m.t.Context(), []byte(`{"name":"q",`+spec+`}`))
 	return strings.Join(texts, " "), strings.Join(found, "\n")
 }
 
@@ -337,7 +337,7 @@ func TestSinkSchemaAndEnvelope(t *testing.T) {
 			`"window":{"tumbling":"1h"},"aggregate":{"m":"max(created)"},"select":{"x":"m"}`: true,
 		} {
 			text := named("q", changeStream+","+members+`,"sink":{"topic":"out","format":"avro","schema":"out-value"}`)
-			if _, err := m.Validate(t.Context(), []byte(text)); (err == nil) != accepted {
+			if _, err := m.Changes.Validate(t.Context(), []byte(text)); (err == nil) != accepted {
 				t.Errorf("%s: error %v", members, err)
 			}
 		}
@@ -413,7 +413,7 @@ func TestWarningsAboutColumns(t *testing.T) {
 				heartbeats = nil
 			}
 			m := startManager(t, querytest.Bus(t, append([]string{c.record}, heartbeats...)), "one")
-			_, warnings, problems := m.CompileSpec(t.Context(),
+			_, warnings, problems := m.Changes.CompileSpec(t.Context(),
 				fmt.Appendf(nil, `{"name":"q",%s,"select":{"x":%q}}`, c.source, c.x))
 			if got := strings.Join(warnings, "\n"); problems != nil || !strings.Contains(got, c.want) || c.want == "" && got != "" {
 				t.Errorf("%s: got %q, %v, want %q", c.x, got, problems, c.want)

@@ -57,7 +57,7 @@ func TestGroupsHaveTheirOwnIntervals(t *testing.T) {
 				s.wantTable(c.name, strings.NewReplacer("@", span, "#", count).Replace(c.row))
 			}
 			for _, key := range []string{"P1M", "30 days", "PT720H"} {
-				if row, err := s.View(t.Context(), "groups", []string{key}, nil); !strings.Contains(string(row), span) {
+				if row, err := s.Views.View(t.Context(), "groups", []string{key}, nil); !strings.Contains(string(row), span) {
 					t.Errorf("the view has %s for the key %s, error %v", row, key, err)
 				}
 			}
@@ -67,9 +67,9 @@ func TestGroupsHaveTheirOwnIntervals(t *testing.T) {
 		s.commit(spanRow(4, "P1M"))
 		want("P1M", "4")
 		for _, c := range cases { // their state is restored
-			s.check(s.Pause(t.Context(), c.name))
+			s.check(s.Changes.Pause(t.Context(), c.name))
 			settle()
-			s.check(s.Resume(t.Context(), c.name))
+			s.check(s.Changes.Resume(t.Context(), c.name))
 		}
 		s.commit(`1=`, `4=`)
 		want("PT720H", "2")

@@ -17,7 +17,7 @@ func TestStatusHasNotices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, []string{`{"x":1}`}), "one")
 		defer m.stop()
-		_, warnings, _, err := m.Create(t.Context(), []byte(`{"name":"q","source":{"topic":"in","until":"end"},"window":{"tumbling":60},
+		_, warnings, _, err := m.Changes.Create(t.Context(), []byte(`{"name":"q","source":{"topic":"in","until":"end"},"window":{"tumbling":60},
 			"aggregate":{"p":"percentile(x, 0.95)"}}`))
 		if err != nil || len(warnings) != 2 || !strings.Contains(warnings[0], `"60s"`) || !strings.Contains(warnings[1], "percentile(x, 95)") {
 			t.Errorf("the answer warns %q, %v", warnings, err)
@@ -39,21 +39,21 @@ func TestEpochSecondsAreNoticed(t *testing.T) {
 			return `{"name":"` + name + `","source":{"topic":"in","event_time":"at","until":"end"` + more + `},"window":{"tumbling":"1m"},"aggregate":{"n":"count()"}}`
 		}
 		const want = `"event_time_unit": "s"`
-		_, warnings, _, err := m.Create(t.Context(), []byte(spec("q", "")))
+		_, warnings, _, err := m.Changes.Create(t.Context(), []byte(spec("q", "")))
 		if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], want) || !strings.Contains(warnings[0], "seconds") {
 			t.Errorf("the answer warns %q, %v", warnings, err)
 		}
 		if s := m.status("q"); len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], want) {
 			t.Errorf("the status warns %q", s.Warnings)
 		}
-		_, warnings, _, err = m.Create(t.Context(), []byte(spec("s", `,"event_time_unit":"s"`)))
+		_, warnings, _, err = m.Changes.Create(t.Context(), []byte(spec("s", `,"event_time_unit":"s"`)))
 		if err != nil || len(warnings) != 0 {
 			t.Errorf("with the unit the answer warns %q, %v", warnings, err)
 		}
 		if s := m.status("s"); len(s.Warnings) != 0 || s.Rows.Used != 2 {
 			t.Errorf("with the unit: %+v", s)
 		}
-		rows, err := fetchtest.Results(m, "s", 0, 10)
+		rows, err := fetchtest.Results(m.Logs, "s", 0, 10)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,12 +98,12 @@ func TestTimesWithoutAZone(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, []string{`{"at":"2024-07-05 14:07"}`}), "one")
 		defer m.stop()
 		m.create(`{"name":"q","source":{"topic":"in","event_time":"at","until":"end"},"window":{"tumbling":"1m"},"aggregate":{"n":"count()"}}`)
-		dead, err := fetchtest.DeadLetters(m, "q", 0, 10)
+		dead, err := fetchtest.DeadLetters(m.Logs, "q", 0, 10)
 		if err != nil || len(dead.Rows) != 1 || !strings.Contains(string(dead.Rows[0]), `has no time zone`) || !strings.Contains(string(dead.Rows[0]), `time_zone`) {
 			t.Errorf("dead letters %s, %v", dead.Rows, err)
 		}
 		m.create(`{"name":"z","source":{"topic":"in","event_time":"at","until":"end","time_zone":"Europe/Berlin"},"window":{"tumbling":"1m"},"aggregate":{"n":"count()"}}`)
-		rows, err := fetchtest.Results(m, "z", 0, 10)
+		rows, err := fetchtest.Results(m.Logs, "z", 0, 10)
 		if err != nil {
 			t.Fatal(err)
 		}

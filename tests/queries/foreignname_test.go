@@ -23,17 +23,17 @@ func TestQueryWithAForeignName(t *testing.T) {
 			}
 			return nil
 		})
-		if _, _, _, err := m.Create(ctx, []byte(named("hr.q", timedIn))); err != nil {
+		if _, _, _, err := m.Changes.Create(ctx, []byte(named("hr.q", timedIn))); err != nil {
 			t.Fatal(err)
 		}
 		settle()
-		s, err := m.Get(ctx, "hr.q")
+		s, err := m.Status.Get(ctx, "hr.q")
 		isWarning := func(text string) bool { return strings.Contains(text, "does not cover its name") }
 		if err != nil || s.State != "running" || !slices.ContainsFunc(s.Warnings, isWarning) {
 			t.Errorf("the query is %s, with the warnings %q: %v", s.State, s.Warnings, err)
 		}
 		m.create(named("shop.q", timedIn))
-		if err := m.Rename(ctx, "shop.q", "hr.other"); fault.KindOf(err) != fault.Forbidden {
+		if err := m.Changes.Rename(ctx, "shop.q", "hr.other"); fault.KindOf(err) != fault.Forbidden {
 			t.Errorf("renaming a query to a foreign name gives %v", err)
 		}
 		m.stop()

@@ -57,12 +57,12 @@ func TestTopicEvolves(t *testing.T) {
 		querytest.Append(t, b, 0, querytest.Avro(t, 0, eventV1, `{"t":4,"k":"d","v":4,"old":"o"}`))
 		rows = append(rows, `{"t":4,"k":"d","v":4,"old":"o"}`)
 		m.wantResults(rows...)
-		plan, err := m.Plan(t.Context(), "q", "text")
+		plan, err := m.Status.Plan(t.Context(), "q", "text")
 		if err != nil || !strings.Contains(string(plan), "format: avro, schema in-value version 1") {
 			t.Errorf("plan %s, %v", plan, err)
 		}
-		m.must(m.Restart)
-		if plan, err = m.Plan(t.Context(), "q", "text"); err != nil || !strings.Contains(string(plan), "format: avro, schema in-value version 2") {
+		m.must(m.Changes.Restart)
+		if plan, err = m.Status.Plan(t.Context(), "q", "text"); err != nil || !strings.Contains(string(plan), "format: avro, schema in-value version 2") {
 			t.Errorf("plan after a restart of the query %s, %v", plan, err)
 		}
 		synctest.Wait()
@@ -102,7 +102,7 @@ func TestNestedEvolution(t *testing.T) {
 		if s := m.status("q"); len(s.Warnings) > 0 || s.Rows.DeadLettered > 0 {
 			t.Errorf("what is not used does not fit, and the status is %+v", s)
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 
 		m.create(`{"name":"q","source":{"topic":"in","schema":"in-value:1"},"select":{"from":"legs[0].from","seat":"legs[0].seat"}}`)
 		m.wantResults(`{"from":"JFK","seat":7}`, `{"from":"EWR","seat":"7A"}`)
@@ -149,7 +149,7 @@ func TestPreviewFormats(t *testing.T) {
 	v3 := registry.Put("in-value", "AVRO", eventV3)
 	b := querytest.Bus(t, []string{querytest.Avro(t, v3, eventV3, `{"t":1,"k":"a","v":1}`), querytest.Avro(t, 0, eventV3, `{"t":2,"k":"b","v":2}`)})
 	m := manage.NewManager(manage.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one", Formats: formats.New(registry)})
-	p, err := m.Preview(context.Background(), []byte(`{"name":"q","source":{"topic":"in"},"select":{"k":"k","w":"v * 2"}}`), 10, 10)
+	p, err := m.Previews.Preview(context.Background(), []byte(`{"name":"q","source":{"topic":"in"},"select":{"k":"k","w":"v * 2"}}`), 10, 10)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +182,7 @@ func TestPlanningHonoursTheContext(t *testing.T) {
 		known.silent.Store(true)
 		ctx, stop := context.WithTimeout(t.Context(), time.Second)
 		defer stop()
-		if plan, err := m.Plan(ctx, "q", "text"); fault.KindOf(err) != fault.Unavailable {
+		if plan, err := m.Status.Plan(ctx, "q", "text"); fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("plan %s, %v", plan, err)
 		}
 	})

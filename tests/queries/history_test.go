@@ -19,7 +19,7 @@ func TestHistory(t *testing.T) {
 		created := time.Now().UnixMilli()
 		m.create(liveSpec)
 		time.Sleep(10 * time.Minute)
-		list, err := m.History("q")
+		list, err := m.Status.History("q")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -28,7 +28,7 @@ func TestHistory(t *testing.T) {
 		}
 		querytest.Append(t, b, 0, `{"t":12,"k":"a"}`, `{"t":1,"k":"a"}`)
 		time.Sleep(55 * time.Minute)
-		list, err = m.History("q")
+		list, err = m.Status.History("q")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +56,7 @@ func TestAllGroupsFail(t *testing.T) {
 		if s.Rows.FailedPanes != 1 || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "1 have failed") {
 			t.Errorf("status %+v", s)
 		}
-		if list, err := m.History("q"); err != nil || list[len(list)-1].FailedPanes != 1 {
+		if list, err := m.Status.History("q"); err != nil || list[len(list)-1].FailedPanes != 1 {
 			t.Errorf("history %+v, %v", list, err)
 		}
 		querytest.Append(t, b, 0, `{"t":70,"v":1}`)

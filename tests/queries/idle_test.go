@@ -92,7 +92,7 @@ func TestSemantics01IdlePartition(t *testing.T) {
 		m = startManager(t, b, "two")
 		synctest.Wait()
 		m.wantPartitions("25ms holds, 31ms")
-		late, err := fetchtest.Late(m, "q", 0, 10)
+		late, err := fetchtest.Late(m.Logs, "q", 0, 10)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -170,7 +170,9 @@ type lateQuiet struct {
 	asked int
 }
 
-func (b *lateQuiet) Quiet(ctx context.Context, name string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error) {
+func (b *lateQuiet) Quiet(
+	ctx context.Context, name string, p int32, spanMs int64,
+) (leftMs int64, end log.Offset, err error) {
 	_, end, err = b.Bus.Quiet(ctx, name, p, spanMs)
 	if p == 2 {
 		b.asked++

@@ -54,7 +54,7 @@ func TestRecordsWithoutEffectAreSeldomCommitted(t *testing.T) {
 				wantStored("directly after a match", 10)
 
 				send(10)
-				if err := m.Pause(t.Context(), "q"); err != nil {
+				if err := m.Changes.Pause(t.Context(), "q"); err != nil {
 					t.Fatal(err)
 				}
 				wantStored("after a pause", 12)

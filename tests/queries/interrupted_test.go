@@ -66,7 +66,9 @@ func (q *interruptible) text(r *rand.Rand) string {
 
 // run returns the results, and the counters of the rows. If interrupted, the query is edited, paused and moved to other
 // nodes between the steps, and transactions fail.
-func (q *interruptible) run(t *testing.T, r *rand.Rand, steps [][2][]string, interrupted bool) (rows []string, counts checkpoint.RowCounts) {
+func (q *interruptible) run(
+	t *testing.T, r *rand.Rand, steps [][2][]string, interrupted bool,
+) (rows []string, counts checkpoint.RowCounts) {
 	b := querytest.Bus(t, nil, nil)
 	start := func() *managed {
 		return startManager(t, b, fmt.Sprint(r.Uint64()), func(c *manage.ManagerConfig) {
@@ -96,9 +98,9 @@ func (q *interruptible) run(t *testing.T, r *rand.Rand, steps [][2][]string, int
 			m.stop()
 			m = start()
 		case way == 1:
-			m.must(m.Pause)
+			m.must(m.Changes.Pause)
 			time.Sleep(time.Minute)
-			m.must(m.Resume)
+			m.must(m.Changes.Resume)
 		default:
 			if _, err := m.edit(q.text(r)); err != nil {
 				t.Fatal(err)
@@ -108,7 +110,7 @@ func (q *interruptible) run(t *testing.T, r *rand.Rand, steps [][2][]string, int
 	b.Interfere(nil)
 	time.Sleep(time.Minute)
 	counts = m.status("q").Rows
-	results, err := fetchtest.Results(m, "q", 0, 1000)
+	results, err := fetchtest.Results(m.Logs, "q", 0, 1000)
 	if err != nil {
 		t.Fatal(err)
 	}

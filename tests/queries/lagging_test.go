@@ -9,6 +9,7 @@ import (
 	"leat/connectors"
 	"leat/internal/fault"
 	"leat/queries/manage"
+	"leat/queries/manage/change"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
@@ -31,18 +32,18 @@ func (b *laggingBus) Barrier(context.Context, uint64, ...string) error {
 func TestSpecAtLaggingNode(t *testing.T) {
 	t.Parallel()
 	const text = `{"name":"q","source":{"topic":"in"},"filter":"v > 1"}`
-	for name, call := range map[string]func(*manage.Manager, context.Context, []byte) (string, spec.Warnings, bool, error){
-		"create": (*manage.Manager).Create, "edit": (*manage.Manager).Edit, "rebuild": (*manage.Manager).Rebuild,
+	for name, call := range map[string]func(*change.Service, context.Context, []byte) (string, spec.Warnings, bool, error){
+		"create": (*change.Service).Create, "edit": (*change.Service).Edit, "rebuild": (*change.Service).Rebuild,
 	} {
 		b := &laggingBus{Bus: querytest.Bus(t, nil)}
 		m := manage.NewManager(manage.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}})
 		if name != "create" {
-			if _, _, _, err := m.Create(t.Context(), []byte(text)); err != nil {
+			if _, _, _, err := m.Changes.Create(t.Context(), []byte(text)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		b.pending.Store(new(func() { _ = b.DeleteTopic(t.Context(), "in") }))
-		_, _, _, err := call(m, t.Context(), []byte(strings.Replace(text, "1", "2", 1)))
+		_, _, _, err := call(m.Changes, t.Context(), []byte(strings.Replace(text, "1", "2", 1)))
 		if f := fault.As(err); f == nil || f.Detail["problems"] == nil {
 			t.Errorf("%s of a query whose topic has been deleted: %v", name, err)
 		}

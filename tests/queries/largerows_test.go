@@ -72,8 +72,8 @@ func TestEveryRowIsReadable(t *testing.T) {
 				if s := m.status("q"); s.State != stateCompleted {
 					t.Fatalf("the query is %s: %s", s.State, s.Error)
 				}
-				results, _ := fetchtest.Results(m, "q", 0, 10)
-				dead, _ := fetchtest.DeadLetters(m, "q", 0, 10)
+				results, _ := fetchtest.Results(m.Logs, "q", 0, 10)
+				dead, _ := fetchtest.DeadLetters(m.Logs, "q", 0, 10)
 				wantReadable(t, "the results", results.Rows)
 				if size := wantReadable(t, "the dead letters", dead.Rows); size > base64.StdEncoding.EncodedLen(5<<20) {
 					t.Errorf("the dead letters have %d bytes", size)
@@ -124,7 +124,7 @@ func TestViewOfLargeRowsIsReadable(t *testing.T) {
 		for _, order := range []view.Order{{Limit: 1000}, {By: "-long", Limit: 1000}, {By: "id", Limit: 7}} {
 			seen := map[string]bool{}
 			for pages := 0; pages == 0 || order.After != ""; pages++ {
-				page, err := m.ViewInOrder(t.Context(), "q", order)
+				page, err := m.Views.ViewInOrder(t.Context(), "q", order)
 				size := 0
 				for _, row := range page.Rows {
 					id, _, _ := strings.Cut(string(row[:16]), ",")

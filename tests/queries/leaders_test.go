@@ -79,7 +79,7 @@ func TestQueriesFollowTheLeader(t *testing.T) {
 		b, s, on := startTwoNodes(t)
 		one, two := on("one"), on("two")
 		two.create(liveSpec) // any node accepts the call
-		runs := func(m *managed) bool { return m.Runs().Len() > 0 }
+		runs := func(m *managed) bool { return m.Runner.Len() > 0 }
 		if !runs(one) || runs(two) {
 			t.Fatal("the query does not run where its shard is led")
 		}
@@ -96,7 +96,7 @@ func TestQueriesFollowTheLeader(t *testing.T) {
 		if st := one.status("q"); st.State != "running" || st.Checkpoint.Generation != 2 {
 			t.Errorf("status %+v", st)
 		}
-		if err := one.Delete(context.Background(), "q"); err != nil {
+		if err := one.Changes.Delete(context.Background(), "q"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -147,7 +147,7 @@ func TestRunsStartWhileReadsStall(t *testing.T) {
 		synctest.Wait()
 		s.move("two")
 		synctest.Wait()
-		if n := two.Runs().Len(); n != 1 {
+		if n := two.Runner.Len(); n != 1 {
 			t.Errorf("the new leader has %d runs, want 1", n)
 		}
 	})
@@ -197,7 +197,7 @@ func TestRunsOutlastAFailedCatalogueRead(t *testing.T) {
 		}{{"one", 1}, {"two", 0}} {
 			s.move(step.leader)
 			synctest.Wait()
-			if n := m.Runs().Len(); n != step.runs {
+			if n := m.Runner.Len(); n != step.runs {
 				t.Errorf("with the leader %q, node one has %d runs, want %d", step.leader, n, step.runs)
 			}
 		}
@@ -267,7 +267,7 @@ func TestFailureIsKnownEverywhere(t *testing.T) {
 						if st := m.status("q"); st.State != "failed" || !strings.Contains(st.Error, tt.reason) {
 							t.Errorf("it is %s: %s", st.State, st.Error)
 						}
-						if rows, err := fetchtest.Results(m, "q", 0, 10); err != nil || rows.Stopped == nil {
+						if rows, err := fetchtest.Results(m.Logs, "q", 0, 10); err != nil || rows.Stopped == nil {
 							t.Errorf("results: %+v, %v", rows, err)
 						}
 					}
@@ -277,13 +277,13 @@ func TestFailureIsKnownEverywhere(t *testing.T) {
 				if st := one.status("q"); st.State != "running" || st.Error != "" {
 					t.Errorf("started again it is %s: %s", st.State, st.Error)
 				}
-				if err := one.Pause(t.Context(), "q"); err != nil {
+				if err := one.Changes.Pause(t.Context(), "q"); err != nil {
 					t.Fatal(err)
 				}
 				if st := one.status("q"); st.State != "paused" {
 					t.Errorf("paused it is %s", st.State)
 				}
-				if err := one.Delete(t.Context(), "q"); err != nil {
+				if err := one.Changes.Delete(t.Context(), "q"); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute) // virtual time
@@ -355,7 +355,7 @@ func TestCleanupByTheNodeThatRanTheQuery(t *testing.T) {
 		two := startManager(t, b, "two", func(c *manage.ManagerConfig) { c.Leaders, c.Topics = splitLeadership{queries: true}, slow })
 		one.create(liveSpec)
 		<-slow.asked
-		if err := one.Delete(t.Context(), "q"); err != nil {
+		if err := one.Changes.Delete(t.Context(), "q"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()

@@ -34,8 +34,8 @@ func TestPause(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})
 		m := startManager(t, b, "one")
 		m.create(liveSpec)
-		m.must(m.Pause)
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
+		m.must(m.Changes.Pause)
 		querytest.Append(t, b, 0, `{"t":22,"k":"a"}`)
 		m.wantResults(firstRow)
 		if s := m.status("q"); s.State != "paused" || s.Rows.In != 3 || s.Partitions[0].Lag != 1 {
@@ -47,12 +47,12 @@ func TestPause(t *testing.T) {
 		if s := m.status("q"); s.State != "paused" || s.Rows.In != 3 || s.Checkpoint.Generation != 1 {
 			t.Errorf("status after a restart %+v", s)
 		}
-		wait, err := m.WaitResults("q", 1)
+		wait, err := m.Logs.WaitResults("q", 1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.must(m.Resume)
-		m.must(m.Resume)
+		m.must(m.Changes.Resume)
+		m.must(m.Changes.Resume)
 		<-wait
 		m.wantResults(firstRow, secondRow)
 		if s := m.status("q"); s.State != "running" || s.Rows.In != 4 {
@@ -72,8 +72,8 @@ func TestRestartResetsState(t *testing.T) {
 		if err := b.Trim("in", 0, 1); err != nil { // what it sees the second time
 			t.Fatal(err)
 		}
-		m.must(m.Pause)
-		m.must(m.Restart)
+		m.must(m.Changes.Pause)
+		m.must(m.Changes.Restart)
 		after := m.wantResults(`{"k":"a","n":1,"window_start":0,"window_end":10}`)
 		if after.Run == before.Run {
 			t.Error("the runs cannot be told apart")
@@ -84,7 +84,7 @@ func TestRestartResetsState(t *testing.T) {
 		if names := b.TopicNames(); slices.ContainsFunc(names, func(n string) bool { return strings.HasSuffix(n, "/1") }) {
 			t.Errorf("logs are left: %v", names)
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		checkClean(t, b)
 		m.stop()
 	})
@@ -110,8 +110,8 @@ func TestPauseAndResumeRetryAFailedQuery(t *testing.T) {
 			t.Fatalf("status %+v", s)
 		}
 		b.Interfere(nil)
-		m.must(m.Pause)
-		m.must(m.Resume)
+		m.must(m.Changes.Pause)
+		m.must(m.Changes.Resume)
 		m.wantResults(firstRow)
 		m.stop()
 	})
@@ -125,12 +125,12 @@ func TestResumeAfterDeletedRecords(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`})
 		m := startManager(t, b, "one")
 		m.create(liveSpec)
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		querytest.Append(t, b, 0, `{"t":3,"k":"a"}`, `{"t":4,"k":"a"}`, `{"t":5,"k":"a"}`, `{"t":12,"k":"a"}`)
 		if err := b.Trim("in", 0, 4); err != nil {
 			t.Fatal(err)
 		}
-		m.must(m.Resume)
+		m.must(m.Changes.Resume)
 		synctest.Wait()
 		for _, owner := range []string{"two", "three"} {
 			if s := m.status("q"); s.State != "failed" || !strings.Contains(s.Error, "deleted") {
@@ -140,8 +140,8 @@ func TestResumeAfterDeletedRecords(t *testing.T) {
 			m = startManager(t, b, owner)
 			synctest.Wait()
 		}
-		m.must(m.Pause)
-		m.must(m.Resume)
+		m.must(m.Changes.Pause)
+		m.must(m.Changes.Resume)
 		m.wantResults(`{"k":"a","n":3,"window_start":0,"window_end":10}`)
 		if s := m.status("q"); s.State != "running" || s.Rows.In != 4 ||
 			!slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.HasPrefix(w, "2 records") }) {
@@ -190,12 +190,12 @@ func TestResumeThroughAnotherNode(t *testing.T) {
 		})
 		docs := &delayedDocs{ShardedDocs: b, changed: make(chan struct{})}
 		one := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Docs, c.Leaders = docs, nodeLeadership{s, "one"} })
-		if st := one.status("q"); one.Runs().Find("1") == nil || st.State != stateFailed {
+		if st := one.status("q"); one.Runner.Find("1") == nil || st.State != stateFailed {
 			t.Fatalf("the query has not failed: %+v", st)
 		}
 		b.Interfere(nil)
-		two.must(two.Pause)
-		two.must(two.Resume)
+		two.must(two.Changes.Pause)
+		two.must(two.Changes.Resume)
 		if st := one.status("q"); st.State != stateFailed {
 			t.Fatalf("the node has learned of the change too early: %+v", st)
 		}
@@ -212,7 +212,7 @@ func TestLifecycleOfUnknownQueries(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, nil)
 	m := manage.NewManager(manage.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one"})
-	for _, call := range []func(context.Context, string) error{m.Pause, m.Resume, m.Restart} {
+	for _, call := range []func(context.Context, string) error{m.Changes.Pause, m.Changes.Resume, m.Changes.Restart} {
 		if err := call(t.Context(), "q"); fault.KindOf(err) != fault.NotFound {
 			t.Errorf("got %v", err)
 		}
@@ -239,10 +239,10 @@ func TestResultsDoNotReadTheSource(t *testing.T) {
 		b := &readCounter{Bus: querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})}
 		m := startManager(t, b.Bus, "one", func(c *manage.ManagerConfig) { c.Topics = b })
 		m.create(liveSpec)
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		querytest.Append(t, b.Bus, 0, `{"t":22,"k":"a"}`)
 		before := b.reads.Load()
-		if touched, err := m.Touched("q"); err != nil || !slices.Equal(touched.Topics, []string{"in"}) {
+		if touched, err := m.Dependencies.Touched("q"); err != nil || !slices.Equal(touched.Topics, []string{"in"}) {
 			t.Errorf("it touches %+v, %v", touched, err)
 		}
 		if rows := m.wantResults(firstRow); b.reads.Load() != before || rows.Watermark == nil || *rows.Watermark != 12 {
@@ -271,7 +271,7 @@ func TestResumeRetriesAFailedQuery(t *testing.T) {
 		damaged.Store(-1)
 		var generations []uint64
 		for range 2 {
-			m.must(m.Resume)
+			m.must(m.Changes.Resume)
 			settle()
 			generations = append(generations, m.status("q").Checkpoint.Generation)
 		}
@@ -290,7 +290,7 @@ func TestResumeAloneSkipsNoRecords(t *testing.T) {
 		m := startManager(t, b, "one")
 		defer m.stop()
 		m.create(`{"name":"q","source":{"topic":"in"}}`)
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		querytest.Append(t, b, 0, `{"a":2}`, `{"a":3}`)
 		if err := b.Trim("in", 0, 2); err != nil {
 			t.Fatal(err)
@@ -298,14 +298,14 @@ func TestResumeAloneSkipsNoRecords(t *testing.T) {
 		other := startManager(t, b, "two")
 		other.stop() // it answers requests, and runs no query
 		for _, node := range []*managed{m, m, other} {
-			node.must(node.Resume)
+			node.must(node.Changes.Resume)
 			settle()
-			if s, diagnostics := m.status("q"), node.ResumeWarnings("q"); s.State != stateFailed || len(diagnostics) != 1 {
+			if s, diagnostics := m.status("q"), node.Changes.ResumeWarnings("q"); s.State != stateFailed || len(diagnostics) != 1 {
 				t.Fatalf("the query is %s, with the warnings %q", s.State, diagnostics)
 			}
 		}
-		m.must(m.Pause)
-		m.must(m.Resume)
+		m.must(m.Changes.Pause)
+		m.must(m.Changes.Resume)
 		m.wantResults(`{"a":1}`, `{"a":3}`)
 	})
 }

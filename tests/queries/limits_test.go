@@ -66,7 +66,7 @@ func TestAdviceAtALimit(t *testing.T) {
 			defer m.stop()
 			with := func(size string) string { return fmt.Sprintf(`%s%q:%q}`, c.query, c.member, size) }
 			edit := func(size string) status.Status {
-				if _, _, _, err := m.Edit(t.Context(), []byte(with(size))); err != nil {
+				if _, _, _, err := m.Changes.Edit(t.Context(), []byte(with(size))); err != nil {
 					t.Fatal(err)
 				}
 				return m.status("q")

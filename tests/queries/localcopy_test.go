@@ -45,7 +45,7 @@ func startOnDisk(t *testing.T) *onDisk {
 	}})
 	d.copies = statecopy.New(statecopy.Config{
 		Node:   supervisor.Node{Clock: querytest.BubbleClock{}, Logger: slog.New(slog.DiscardHandler)},
-		Topics: b, Docs: b, Stores: stores, Jobs: func() (map[string]uint64, error) { return d.Jobs() },
+		Topics: b, Docs: b, Stores: stores, Jobs: func() (map[string]uint64, error) { return d.Dependencies.Jobs() },
 	})
 	d.managed = startManager(t, b, "one", func(c *manage.ManagerConfig) { c.HoldCopy = d.copies.Hold })
 	ctx, stop := context.WithCancel(context.Background())
@@ -56,7 +56,7 @@ func startOnDisk(t *testing.T) *onDisk {
 		stop()
 		running.Wait()
 	})
-	_, _, _, err := d.Create(t.Context(), []byte(`{"name":"q","source":{"topic":"in","table":{"key":"k"}},`+
+	_, _, _, err := d.Changes.Create(t.Context(), []byte(`{"name":"q","source":{"topic":"in","table":{"key":"k"}},`+
 		`"aggregate":{"n":"count()","total":"sum(v)","text":"sum(len(s))"},"max_state_bytes":"128KiB"}`))
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +78,7 @@ func (d *onDisk) change() {
 func (d *onDisk) await(what string, holds func(status.Status) bool) {
 	d.t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
-		s, err := d.Get(d.t.Context(), "q")
+		s, err := d.Status.Get(d.t.Context(), "q")
 		if err != nil || s.State != stateRunning || time.Now().After(deadline) {
 			d.t.Fatalf("waiting for %s: %+v, %v", what, s, err)
 		}
@@ -92,7 +92,7 @@ func (d *onDisk) awaitTotals() {
 	d.t.Helper()
 	want := fmt.Sprintf(`{"n":%d,"total":%d,"text":%d}`, onDiskKeys, onDiskKeys*d.rounds, onDiskKeys*80)
 	d.await(want, func(s status.Status) bool {
-		rows, err := fetchtest.Results(d, "q", 0, 1000)
+		rows, err := fetchtest.Results(d.Logs, "q", 0, 1000)
 		return err == nil && len(rows.Rows) > 0 && string(rows.Rows[len(rows.Rows)-1]) == want && s.Error == ""
 	})
 }

@@ -160,7 +160,7 @@ func TestReaderWaitsForPausedWriter(t *testing.T) {
 				s.send("in", 0)
 				settle()
 			}
-			if err := s.Pause(s.t.Context(), "w"); err != nil {
+			if err := s.Changes.Pause(s.t.Context(), "w"); err != nil {
 				s.t.Fatal(err)
 			}
 			settle()
@@ -168,7 +168,7 @@ func TestReaderWaitsForPausedWriter(t *testing.T) {
 				s.send("in", 0)
 			}
 			s.wantAt(120_000, 0)
-			if err := s.Resume(s.t.Context(), "w"); err != nil {
+			if err := s.Changes.Resume(s.t.Context(), "w"); err != nil {
 				s.t.Fatal(err)
 			}
 			querytest.WantRows(s.t, "after the pause", s.rowsOf("q"), `{"n":2}`)
@@ -257,18 +257,18 @@ func TestAdviceForEmptyPartitions(t *testing.T) {
 		withQuietTopics(t, func(s quietTopics) {
 			s.send("in", 0)
 			s.send("other", -delayMs)
-			_, warnings, _, err := s.Create(s.t.Context(), []byte(join("")))
+			_, warnings, _, err := s.Changes.Create(s.t.Context(), []byte(join("")))
 			settle()
-			why := s.WhyNoRows(s.t.Context(), "q")
+			why := s.Status.WhyNoRows(s.t.Context(), "q")
 			if err != nil || len(warnings) == 0 || !strings.Contains(warnings[0], want) || !strings.Contains(why.Advice, want) {
 				s.t.Fatalf("a delay of %d ms gets %q, %+v, %v; want %s", delayMs, warnings, why, err, want)
 			}
-			warnings, err = s.Validate(s.t.Context(), []byte(join(`,"max_delay":"5s"`)))
+			warnings, err = s.Changes.Validate(s.t.Context(), []byte(join(`,"max_delay":"5s"`)))
 			if late := strings.Contains(fmt.Sprint(warnings), "can be late"); err != nil || late != (delayMs > 5000) {
 				s.t.Errorf("a delay of %d ms and a max_delay of 5s get %q, %v", delayMs, warnings, err)
 			}
 			if want != howto.RunQuery {
-				s.must(s.Delete)
+				s.must(s.Changes.Delete)
 				s.create(join("," + want))
 				s.wantAt(60_001, 1)
 			}
@@ -280,7 +280,7 @@ func TestAdviceForEmptyPartitions(t *testing.T) {
 func (s quietTopics) wantAdvice(want string) {
 	s.t.Helper()
 	settle()
-	if why := s.WhyNoRows(s.t.Context(), "q"); !strings.Contains(why.Message+why.Advice, want) {
+	if why := s.Status.WhyNoRows(s.t.Context(), "q"); !strings.Contains(why.Message+why.Advice, want) {
 		s.t.Errorf("the explanation %+v lacks %s", why, want)
 	}
 }
@@ -313,7 +313,7 @@ func TestAdviceForReaderOfFilter(t *testing.T) {
 	withQuietTopics(t, func(s quietTopics) {
 		s.send("in", 0)
 		s.create(named("w", `"source":{"topic":"in","event_time":"t"}`))
-		_, warnings, _, err := s.Create(s.t.Context(), []byte(named("q", fromW+","+countByMinute)))
+		_, warnings, _, err := s.Changes.Create(s.t.Context(), []byte(named("q", fromW+","+countByMinute)))
 		if err != nil || !strings.Contains(fmt.Sprint(warnings), `query "w"; in that query, add "max_delay": "5s"`) {
 			s.t.Errorf("got %q, %v", warnings, err)
 		}
@@ -334,7 +334,7 @@ func TestTopicOfWriterWithMaxDelay(t *testing.T) {
 		s.send("in", 60_000)
 		s.wantAt(64_999, 0)
 		s.wantAt(65_000, 1)
-		s.must(s.Delete)
+		s.must(s.Changes.Delete)
 		s.create(named("q", fromW+","+countByMinute))
 		s.wantAt(125_000, 2)
 	}, func(c *manage.ManagerConfig) { c.Sinks = c.Topics.(*fakebus.Bus).Sinks() })
@@ -351,7 +351,7 @@ func TestMaxDelayIsRefused(t *testing.T) {
 			`,"event_time":"t","idle_advance":false`:        `remove "idle_advance"`,
 			`,"event_time":"t","max_ahead":"1s"`:            `remove "max_ahead"`,
 		} {
-			_, _, _, err := s.Create(s.t.Context(), []byte(named("q", `"source":{"topic":"in","max_delay":"5s"`+members+`}`)))
+			_, _, _, err := s.Changes.Create(s.t.Context(), []byte(named("q", `"source":{"topic":"in","max_delay":"5s"`+members+`}`)))
 			if fault.As(err) == nil || !strings.Contains(err.Error(), want) {
 				s.t.Errorf("%s: got %v, want %s", members, err, want)
 			}

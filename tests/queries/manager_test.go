@@ -89,7 +89,7 @@ func (m *managed) asWriter(v *catalogue.Query) (spec.Writer, error) {
 func (m *managed) firstFailure() string {
 	m.t.Helper()
 	var letter output.Reject
-	dead, err := fetchtest.DeadLetters(m, "q", 0, 1)
+	dead, err := fetchtest.DeadLetters(m.Logs, "q", 0, 1)
 	if err != nil || len(dead.Rows) == 0 || json.Unmarshal(dead.Rows[0], &letter) != nil {
 		m.t.Fatalf("dead letters %s, %v", dead.Rows, err)
 	}
@@ -98,7 +98,7 @@ func (m *managed) firstFailure() string {
 
 func (m *managed) create(spec string) {
 	m.t.Helper()
-	if _, _, _, err := m.Create(context.Background(), []byte(spec)); err != nil {
+	if _, _, _, err := m.Changes.Create(context.Background(), []byte(spec)); err != nil {
 		m.t.Fatal(err)
 	}
 	synctest.Wait()
@@ -117,7 +117,7 @@ func (m *managed) createWithPlanner(spec string, planner int) {
 func (m *managed) status(name string) status.Status {
 	m.t.Helper()
 	synctest.Wait()
-	s, err := m.Get(m.t.Context(), name)
+	s, err := m.Status.Get(m.t.Context(), name)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -127,7 +127,7 @@ func (m *managed) status(name string) status.Status {
 func (m *managed) wantResults(want ...string) results.Rows {
 	m.t.Helper()
 	synctest.Wait()
-	rows, err := fetchtest.Results(m, "q", 0, 100)
+	rows, err := fetchtest.Results(m.Logs, "q", 0, 100)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -162,7 +162,7 @@ func TestManagerRunsAndRestarts(t *testing.T) {
 		querytest.Append(t, b, 0, `{"t":3,"k":"a"}`, `{"t":22,"k":"a"}`)
 		m = startManager(t, b, "two")
 		m.wantResults(firstRow, secondRow)
-		late, err := fetchtest.Late(m, "q", 0, 10)
+		late, err := fetchtest.Late(m.Logs, "q", 0, 10)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -192,7 +192,7 @@ func TestListWithDamage(t *testing.T) {
 		if _, err := b.Transact(t.Context(), bus.Txn{Shard: q.Shard, Puts: []bus.Doc{damaged}}); err != nil {
 			t.Fatal(err)
 		}
-		list := m.List(t.Context())
+		list := m.Status.List(t.Context())
 		if len(list) != 2 || list[0].State != stateFailed || list[0].Error == "" || list[1].Name != "r" || list[1].Rows.In != 1 {
 			t.Errorf("the queries are %+v", list)
 		}
@@ -205,23 +205,23 @@ func TestManagerCreateAndDelete(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})
 		m := startManager(t, b, "one")
 		m.create(liveSpec)
-		if _, _, existing, err := m.Create(t.Context(), []byte(" "+liveSpec)); err != nil || !existing {
+		if _, _, existing, err := m.Changes.Create(t.Context(), []byte(" "+liveSpec)); err != nil || !existing {
 			t.Errorf("the same again: %v, existing %v", err, existing)
 		}
 		other := strings.Replace(liveSpec, "10", "20", 1)
-		if _, _, _, err := m.Create(t.Context(), []byte(other)); fault.As(err) == nil || fault.As(err).Code != "query_exists" {
+		if _, _, _, err := m.Changes.Create(t.Context(), []byte(other)); fault.As(err) == nil || fault.As(err).Code != "query_exists" {
 			t.Errorf("another spec of the same name: %v", err)
 		}
 		m.wantResults(firstRow)
-		if err := m.Delete(t.Context(), "q"); err != nil {
+		if err := m.Changes.Delete(t.Context(), "q"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
 		checkClean(t, b)
-		if _, err := m.Get(m.t.Context(), "q"); fault.KindOf(err) != fault.NotFound {
+		if _, err := m.Status.Get(m.t.Context(), "q"); fault.KindOf(err) != fault.NotFound {
 			t.Errorf("Get of a deleted query: %v", err)
 		}
-		if err := m.Delete(t.Context(), "q"); fault.KindOf(err) != fault.NotFound {
+		if err := m.Changes.Delete(t.Context(), "q"); fault.KindOf(err) != fault.NotFound {
 			t.Errorf("Delete of a deleted query: %v", err)
 		}
 		m.create(liveSpec)
@@ -231,7 +231,7 @@ func TestManagerCreateAndDelete(t *testing.T) {
 		}
 		m.stop()
 		// Deleted while no manager runs: the next one cleans up.
-		if err := m.Delete(t.Context(), "q"); err != nil {
+		if err := m.Changes.Delete(t.Context(), "q"); err != nil {
 			t.Fatal(err)
 		}
 		if len(b.TopicNames()) == 1 {
@@ -272,11 +272,11 @@ func TestManagerCrashInDelete(t *testing.T) {
 			})
 			m = startManager(t, b, "two")
 			synctest.Wait()
-			if err := m.Delete(t.Context(), "q"); err != nil && !fault.Retryable(err) {
+			if err := m.Changes.Delete(t.Context(), "q"); err != nil && !fault.Retryable(err) {
 				t.Fatal(err)
 			}
-			if _, err := m.Get(m.t.Context(), "q"); err == nil {
-				if err := m.Delete(t.Context(), "q"); err != nil {
+			if _, err := m.Status.Get(m.t.Context(), "q"); err == nil {
+				if err := m.Changes.Delete(t.Context(), "q"); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -300,7 +300,7 @@ func TestManagerFailsWithItsSource(t *testing.T) {
 		if s.State != "failed" || !strings.Contains(s.Error, `source topic "in" does not exist`) {
 			t.Errorf("status %+v", s)
 		}
-		rows, err := fetchtest.Results(m, "q", 0, 10)
+		rows, err := fetchtest.Results(m.Logs, "q", 0, 10)
 		if err != nil || rows.Stopped == nil {
 			t.Errorf("results of a failed query: %+v, %v", rows, err)
 		}
@@ -356,7 +356,7 @@ func TestSemantics10Complete(t *testing.T) {
 		if rows := m.wantResults(firstRow); !rows.Complete {
 			t.Error("not complete")
 		}
-		wait, err := m.WaitResults("q", 1)
+		wait, err := m.Logs.WaitResults("q", 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -364,7 +364,7 @@ func TestSemantics10Complete(t *testing.T) {
 		if s := m.status("q"); s.State != "completed" || s.Rows.In != 2 || s.Partitions[0].Lag != 0 {
 			t.Errorf("status %+v", s)
 		}
-		if rows, err := fetchtest.Results(m, "q", 0, 0); err != nil || rows.Complete {
+		if rows, err := fetchtest.Results(m.Logs, "q", 0, 0); err != nil || rows.Complete {
 			t.Errorf("complete before the last row has been read: %+v, %v", rows, err)
 		}
 		m.stop()
@@ -386,12 +386,12 @@ func TestWaitResults(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`})
 		m := startManager(t, b, "one")
 		m.create(liveSpec)
-		first, err := m.WaitResults("q", 0)
+		first, err := m.Logs.WaitResults("q", 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, after := range []int{0, 5, 1000} {
-			if other, err := m.WaitResults("q", log.Offset(after)); err != nil || other != first {
+			if other, err := m.Logs.WaitResults("q", log.Offset(after)); err != nil || other != first {
 				t.Errorf("another channel for offset %d, %v", after, err)
 			}
 		}
@@ -429,7 +429,7 @@ func TestCleanupDoesNotBlockOtherQueries(t *testing.T) {
 		m := startManager(t, b.Bus, "one", func(c *manage.ManagerConfig) { c.Topics = b })
 		m.create(strings.Replace(liveSpec, `"q"`, `"other"`, 1))
 		b.stuck.Store(true)
-		if err := m.Delete(t.Context(), "other"); err != nil {
+		if err := m.Changes.Delete(t.Context(), "other"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -437,7 +437,7 @@ func TestCleanupDoesNotBlockOtherQueries(t *testing.T) {
 		time.Sleep(time.Minute) // virtual time
 		m.wantResults(firstRow)
 		b.stuck.Store(false)
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		time.Sleep(time.Minute)
 		checkClean(t, b.Bus)
 		m.stop()

@@ -15,7 +15,7 @@ func TestViewWithoutBindingsIsNotRedirected(t *testing.T) {
 		s := newSourceScene(t, idKey, idColumn)
 		declare := func(d sqltable.Definition) error {
 			d.Kind = sqltable.View
-			_, err := s.Redefine(t.Context(), change.Redefinition{
+			_, err := s.Changes.Redefine(t.Context(), change.Redefinition{
 				Name: d.Name, Replace: true, Declare: func(*sqltable.Definition) (*sqltable.Definition, error) { return &d, nil },
 			})
 			return err
@@ -23,7 +23,7 @@ func TestViewWithoutBindingsIsNotRedirected(t *testing.T) {
 		s.declareView("w", "SELECT 1 AS a")
 		s.check(declare(sqltable.Definition{Name: "v", Select: "TABLE w", Columns: []sqltable.Column{{Name: "x"}}}))
 		s.check(declare(sqltable.Definition{Name: "w", Select: "SELECT 1 AS a, 2 AS b"}))
-		if d, err := s.Declaration(t.Context(), "v"); err != nil || d.Bindings != nil {
+		if d, err := s.Tables.Declaration(t.Context(), "v"); err != nil || d.Bindings != nil {
 			t.Errorf("the view is stored as %+v, %v, want no bindings, as in release 0.6", d, err)
 		}
 		s.create(sqlSpec("before", "SELECT sum(x) AS x FROM v"))

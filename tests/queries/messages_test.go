@@ -33,7 +33,7 @@ func TestInferredMessageIsKept(t *testing.T) {
 			check := func(after, version string, err error) {
 				t.Helper()
 				synctest.Wait()
-				plan, _ := m.Plan(t.Context(), "q", "text")
+				plan, _ := m.Status.Plan(t.Context(), "q", "text")
 				if err != nil || !strings.Contains(string(plan), "version "+version+", message Order") {
 					t.Fatalf("after %s: %v, plan %s", after, err, plan)
 				}
@@ -48,9 +48,9 @@ func TestInferredMessageIsKept(t *testing.T) {
 			defer m.stop()
 			check("a start of the node", "1", nil)
 			edited := []byte(`{"name":"q",` + filtered + `}`)
-			_, _, _, err := m.Edit(t.Context(), edited)
+			_, _, _, err := m.Changes.Edit(t.Context(), edited)
 			check("an edit", "1", err)
-			m.must(m.Restart)
+			m.must(m.Changes.Restart)
 			check("a restart", "2", nil)
 			p, _ := m.planAndRebuild(edited)
 			if got := p.Sources[0].Protobuf().Inferred; got != "Order" || len(p.Row.Fields) != 1 {
@@ -109,12 +109,12 @@ func TestRebuildOfMessageFrom06(t *testing.T) {
 // Unlike CompileSpec, Rebuild checks that the cluster's version has the features that the plan needs.
 func (m *managed) planAndRebuild(body []byte) (*plan.Plan, []string) {
 	m.t.Helper()
-	p, _, problems := m.CompileSpec(m.t.Context(), body)
+	p, _, problems := m.Changes.CompileSpec(m.t.Context(), body)
 	if problems != nil {
 		m.t.Fatal(problems)
 	}
 	// Rebuild can answer an unchanged spec that it refuses with existing instead of an error.
-	_, warnings, existing, err := m.Rebuild(change.AllowingLoss(m.t.Context()), body)
+	_, warnings, existing, err := m.Changes.Rebuild(change.AllowingLoss(m.t.Context()), body)
 	if err != nil || existing {
 		m.t.Fatalf("no rebuild has started: %v, warnings %q", err, warnings)
 	}

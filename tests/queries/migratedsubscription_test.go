@@ -25,14 +25,14 @@ func TestSubscriptionsAfterAMigration(t *testing.T) {
 			s.create(named("q", c.members))
 			settle()
 			ignore := func(view.Change) error { return nil }
-			open, err := s.FollowView(t.Context(), "q", view.Order{}, "")
+			open, err := s.Views.FollowView(t.Context(), "q", view.Order{}, "")
 			s.check(err)
 			defer open.Close()
 			s.check(open.Next(t.Context(), ignore))
 			offset := open.Offset()
 			s.copyTable(ordersAtFirst, c.after)
 			settle()
-			resumed, resumedErr := s.FollowView(t.Context(), "q", view.Order{}, offset)
+			resumed, resumedErr := s.Views.FollowView(t.Context(), "q", view.Order{}, offset)
 			if resumedErr == nil {
 				defer resumed.Close()
 				resumedErr = resumed.Next(t.Context(), ignore)

@@ -119,10 +119,10 @@ func TestQueriesFollowAMigrationOrStop(t *testing.T) {
 					s.create(named("q", members))
 					s.wantTable("q", `{"s":10}`)
 					if way == "paused" {
-						s.must(s.Pause)
+						s.must(s.Changes.Pause)
 					}
 					s.copyTable(ordersAtFirst, c.after)
-					s.must(s.Resume)
+					s.must(s.Changes.Resume)
 					s.wantTable("q", c.want)
 					diagnostics := strings.Join(s.status("q").Warnings, "\n")
 					if !strings.Contains(diagnostics, c.reason) || strings.Contains(diagnostics, "state=rebuild") != (c.reason != "") {
@@ -180,7 +180,7 @@ func TestAdviceAfterAChange(t *testing.T) {
 			if c.edited == "" {
 				c.edited = c.members
 			}
-			_, _, _, err := s.Rebuild(t.Context(), []byte(named("q", c.edited)))
+			_, _, _, err := s.Changes.Rebuild(t.Context(), []byte(named("q", c.edited)))
 			s.check(err)
 			s.wantTable("q", c.want)
 			s.wantWarnings("q")
@@ -267,7 +267,7 @@ func TestMoreDigits(t *testing.T) {
 			if strings.Contains(s.typeOf("q"), `"precision":6`) {
 				t.Errorf("%s: a new sink would get the type %s", c.members, s.typeOf("q"))
 			}
-			if err := s.Delete(t.Context(), "q"); err != nil {
+			if err := s.Changes.Delete(t.Context(), "q"); err != nil {
 				t.Fatal(err)
 			}
 			s.commit(`1=`)
@@ -337,7 +337,7 @@ func TestHistoriesOfKeys(t *testing.T) {
 		s.create(named("q", followed+`,"on_error":"stop"`))
 		for range 40 {
 			if r.IntN(2) == 0 {
-				s.must(s.Pause)
+				s.must(s.Changes.Pause)
 			}
 			var rows []string
 			for range 1 + r.IntN(3) {
@@ -345,7 +345,7 @@ func TestHistoriesOfKeys(t *testing.T) {
 				now, rows = randomState()
 				s.copyTable(before, now)
 			}
-			s.must(s.Resume)
+			s.must(s.Changes.Resume)
 			s.wantTable("q", rows...)
 			if t.Failed() {
 				t.Fatalf("with %+v, and the status %+v", now, s.status("q"))
@@ -371,13 +371,13 @@ func TestColumnCalledWithdrawn(t *testing.T) {
 			s.copyTable(first, added)
 			s.wantWarnings("pairs") // the column is inside of "left" and "right"
 			s.wantWarnings("q", "also marks deleted rows")
-			warnings, err := s.Validate(t.Context(), []byte(named("new", members)))
+			warnings, err := s.Changes.Validate(t.Context(), []byte(named("new", members)))
 			s.check(err)
 			if len(warnings) != 1 {
 				t.Fatalf("%s gets the warnings %q", members, warnings)
 			}
 			advice := regexp.MustCompile(`"select": (\{.*\})`).FindStringSubmatch(warnings[0])
-			s.check(s.send(s.Rebuild, named("q", members+`,"select":`+advice[1])))
+			s.check(s.send(s.Changes.Rebuild, named("q", members+`,"select":`+advice[1])))
 			s.wantTable("q", `{"id":1,"is_withdrawn":true}`)
 			s.wantWarnings("q")
 			s.commit(`1=`)

@@ -192,12 +192,12 @@ func TestMirrorRefusesMaxDelay(t *testing.T) {
 			countsByMinute(`"topic":"prod.t","event_time":"at","max_delay":"5s"`),
 			`{"name":"q","sql":"SELECT s FROM prod.t","tables":{"prod.t":{"event_time":"at","max_delay":"5s"}}}`,
 		} {
-			_, _, _, err := s.Create(s.t.Context(), []byte(text))
+			_, _, _, err := s.Changes.Create(s.t.Context(), []byte(text))
 			if !strings.Contains(fmt.Sprint(err), `Set "max_out_of_orderness"`) {
 				s.t.Errorf("%s: %v", text, err)
 			}
 		}
-		_, warnings, _, err := s.Create(s.t.Context(), []byte(countsByMinute(`"topic":"prod.t"`)))
+		_, warnings, _, err := s.Changes.Create(s.t.Context(), []byte(countsByMinute(`"topic":"prod.t"`)))
 		if text := fmt.Sprint(warnings); err != nil || !strings.Contains(text, "idle_advance") ||
 			strings.Contains(text, "max_delay") {
 			s.t.Errorf("the advice for an empty partition is %s, %v", text, err)
@@ -365,3 +365,5 @@ func TestMirrorDeletesVersionsAtTheirTimestamps(t *testing.T) {
 		s.wantCounts(30)
 	})
 }
+
+func (*mirrorScene) Origin(string) (kind, connection, name string, ok bool) { return "", "", "", false }

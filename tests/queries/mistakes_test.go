@@ -63,7 +63,7 @@ func TestWarningsAboutValues(t *testing.T) {
 			text := `{"name":"q",` + members + `}`
 			m.create(text)
 			querytest.Append(t, b, 0, `{"n":7,"f":7.0,"s":"7","yes":true,"either":7,"nothing":null,"list":[1]}`, `{"n":8,"either":"8"}`)
-			answer, err := m.Validate(t.Context(), []byte(text))
+			answer, err := m.Changes.Validate(t.Context(), []byte(text))
 			for where, warnings := range map[string][]string{"answer": answer, "status": m.status("q").Warnings} {
 				warned := hasWarning(warnings, never) || hasWarning(warnings, "not an aggregate")
 				if err != nil || warned != (want != "") || warned && !hasWarning(warnings, want) {
@@ -89,7 +89,7 @@ func TestWarningsWithoutRecords(t *testing.T) {
 			`,"max_ahead":"5m"` + windows + `{"n":"count()"},"allowed_lateness":"10m"`:    "",
 			`,"max_ahead":"5m"},"filter":"n > 1"`:                                         "",
 		} {
-			warnings, err := m.Validate(t.Context(), []byte(`{"name":"q","source":{"topic":"in","event_time":"t"`+members+`}`))
+			warnings, err := m.Changes.Validate(t.Context(), []byte(`{"name":"q","source":{"topic":"in","event_time":"t"`+members+`}`))
 			if err != nil || (len(warnings) == 0) != (want == "") || want != "" && !hasWarning(warnings, want) {
 				t.Errorf("%s: %q, %v; want %q", members, warnings, err, want)
 			}
@@ -139,8 +139,8 @@ func TestTableWithoutItsBeginning(t *testing.T) {
 			if s := m.status("q"); hasWarning(s.Warnings, deleted) {
 				t.Errorf("%s has read all records, and warns %q", members, s.Warnings)
 			}
-			m.must(m.Restart)
-			answer, err := m.Validate(t.Context(), []byte(text))
+			m.must(m.Changes.Restart)
+			answer, err := m.Changes.Validate(t.Context(), []byte(text))
 			for where, warnings := range map[string][]string{"answer": answer, "status": m.status("q").Warnings} {
 				if warned := hasWarning(warnings, "table lacks"); err != nil || warned != (want != "") || warned && !hasWarning(warnings, want) {
 					t.Errorf("%s: the %s has %q, %v; want %q", members, where, warnings, err, want)
@@ -158,7 +158,7 @@ func TestDeletedDuringAPause(t *testing.T) {
 		m := startManager(t, b, "one")
 		defer m.stop()
 		m.create(`{"name":"q","source":{"topic":"in","table":{"key":"k"}}}`)
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		querytest.Append(t, b, 0, `{"k":2}`, `{"k":3}`)
 		for before, want := range []bool{false, false, true} {
 			if err := b.Trim("in", 0, log.Offset(before)); err != nil {

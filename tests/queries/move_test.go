@@ -108,7 +108,7 @@ func TestQueryIsDeletedWhileItMoves(t *testing.T) {
 						return nil
 					}
 					deleted = true
-					err := m.Delete(t.Context(), "q")
+					err := m.Changes.Delete(t.Context(), "q")
 					synctest.Wait()
 					_, created := b.CreateInternal(t.Context(), logs[0], fakebus.DataShard)
 					copied := bus.Txn{Shard: newShard}

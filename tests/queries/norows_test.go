@@ -115,8 +115,8 @@ func noRowsCases() map[string]noRowsCase {
 		"wrong clock": {spec: windows, records: one(2*now, 1, 400000), reason: "late", says: "future",
 			follow: adding(`"max_ahead": "5m"|,"max_out_of_orderness": "5m"`, rebuildQ)},
 		"paused": {spec: plain, records: one(), reason: "paused", says: "POST /queries/q/resume",
-			before: func(m *managed) { m.must(m.Pause); querytest.Append(m.t, m.bus, 0, `{}`) },
-			follow: func(m *managed, _, _ string) { m.must(m.Resume) }},
+			before: func(m *managed) { m.must(m.Changes.Pause); querytest.Append(m.t, m.bus, 0, `{}`) },
+			follow: func(m *managed, _, _ string) { m.must(m.Changes.Resume) }},
 		"failed": {spec: `{"name":"q","source":{"topic":"in"},"on_error":"stop"}`, records: [][]string{{`x`, `{}`}},
 			reason: "failed", says: "not a JSON object", follow: replacing(`,"on_error":"stop"`, "")},
 		"endless groups": {spec: `{"name":"q","source":{"topic":"in"},"group_by":["k"],"max_disk_bytes":"1GiB"@}`,
@@ -156,11 +156,11 @@ func TestWhyNoRows(t *testing.T) {
 					tt.before(m)
 				}
 				time.Sleep(6 * time.Second) // until the counts of a query without effect are committed
-				before, why := m.status("q").Rows.Out, m.WhyNoRows(t.Context(), "q")
+				before, why := m.status("q").Rows.Out, m.Status.WhyNoRows(t.Context(), "q")
 				if why == nil || why.Reason != tt.reason || !strings.Contains(why.Message+why.Advice, tt.says) {
 					t.Fatalf("the explanation is %+v", why)
 				}
-				if theirs := other.WhyNoRows(t.Context(), "q"); theirs == nil || *theirs != *why {
+				if theirs := other.Status.WhyNoRows(t.Context(), "q"); theirs == nil || *theirs != *why {
 					t.Errorf("another node says %+v", theirs)
 				}
 				tt.follow(m, tt.spec, why.Advice)

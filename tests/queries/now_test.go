@@ -57,7 +57,7 @@ func TestNowFollowsOtherQueries(t *testing.T) {
 					pay(2)
 				}
 				if c.paused {
-					do(m.Pause)
+					do(m.Changes.Pause)
 				}
 				if name != "timed" {
 					pay(2)
@@ -65,7 +65,7 @@ func TestNowFollowsOtherQueries(t *testing.T) {
 				b.SetTime(300_000)
 				querytest.WantRows(t, "while the writer is behind", m.rowsOf("unpaid"))
 				if c.paused {
-					do(m.Resume)
+					do(m.Changes.Resume)
 				}
 				for range 6 {
 					settle()

@@ -34,22 +34,22 @@ func TestOpenWindows(t *testing.T) {
 					`"event_time":"t","max_out_of_orderness":25`, `"n":"count()"`, `"n":"count()","s":"sum(v)"`).Replace(liveSpec)
 				m.create(spec)
 				synctest.Wait()
-				closed, err := fetchtest.Results(m, "q", 0, 1000)
+				closed, err := fetchtest.Results(m.Logs, "q", 0, 1000)
 				if err != nil {
 					t.Fatal(err)
 				}
-				open, err := m.OpenWindows(t.Context(), "q", 1000)
+				open, err := m.Previews.OpenWindows(t.Context(), "q", 1000)
 				if err != nil || len(open.Rows) == 0 || open.Truncated || open.Watermark == nil {
 					t.Fatalf("%d rows, watermark %v, truncated %v: %v", len(open.Rows), open.Watermark, open.Truncated, err)
 				}
-				if first, err := m.OpenWindows(t.Context(), "q", 1); err != nil || len(first.Rows) != 1 || !first.Truncated ||
+				if first, err := m.Previews.OpenWindows(t.Context(), "q", 1); err != nil || len(first.Rows) != 1 || !first.Truncated ||
 					string(first.Rows[0]) != string(open.Rows[0]) {
 					t.Errorf("with limit 1: %s, truncated %v: %v", first.Rows, first.Truncated, err)
 				}
 				querytest.Append(t, b, 0, `{"t":1000,"k":"end"}`)
 				querytest.Append(t, b, 1, `{"t":1000,"k":"end"}`)
 				synctest.Wait()
-				all, err := fetchtest.Results(m, "q", closed.Next, 1000)
+				all, err := fetchtest.Results(m.Logs, "q", closed.Next, 1000)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -80,7 +80,7 @@ func TestOpenWindowsRefused(t *testing.T) {
 		m.create(`{"name":"rows","source":{"topic":"in"}}`)
 		m.create(`{"name":"groups","source":{"topic":"in"},"group_by":["k"],"aggregate":{"n":"count()"},"ttl":"1d"}`)
 		for name, code := range map[string]string{"rows": "not_grouped", "groups": "not_grouped", "none": "unknown_query"} {
-			if _, err := m.OpenWindows(t.Context(), name, 10); fault.As(err) == nil || fault.As(err).Code != code {
+			if _, err := m.Previews.OpenWindows(t.Context(), name, 10); fault.As(err) == nil || fault.As(err).Code != code {
 				t.Errorf("%s: %v, not %s", name, err, code)
 			}
 		}

@@ -57,7 +57,7 @@ func TestPackedArrays(t *testing.T) {
 			for _, c := range cases {
 				text := named("q", `"source":{"topic":"`+topic+`","until":"end"`+c.source+`},`+c.steps)
 				m.create(text)
-				p, _, problems := m.CompileSpec(t.Context(), []byte(text))
+				p, _, problems := m.Changes.CompileSpec(t.Context(), []byte(text))
 				if problems != nil {
 					t.Fatal(problems)
 				}
@@ -70,7 +70,7 @@ func TestPackedArrays(t *testing.T) {
 				if want := []string{c.decoded, c.rows, c.rejected}; !slices.Equal(got, want) {
 					t.Errorf("%s, %s:\ngot  %q\nwant %q", topic, c.steps, got, want)
 				}
-				m.must(m.Delete)
+				m.must(m.Changes.Delete)
 			}
 		}
 	})

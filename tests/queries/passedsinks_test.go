@@ -193,7 +193,7 @@ func TestSQLArraysInProtobuf(t *testing.T) {
 // warningsOf creates a query and returns its warnings.
 func (s *passScene) warningsOf(spec string) string {
 	s.t.Helper()
-	_, warnings, _, err := s.Create(s.t.Context(), []byte(spec))
+	_, warnings, _, err := s.Changes.Create(s.t.Context(), []byte(spec))
 	if err != nil {
 		s.t.Fatal(err)
 	}

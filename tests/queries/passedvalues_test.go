@@ -101,7 +101,7 @@ func (s *passScene) written(name string, n int) (records [][]byte) {
 }
 
 func (s *passScene) sortedResults(name string) (rows []string) {
-	page, err := fetchtest.Results(s, name, 0, 1000)
+	page, err := fetchtest.Results(s.Logs, name, 0, 1000)
 	if err != nil {
 		s.t.Fatal(err)
 	}

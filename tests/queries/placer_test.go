@@ -29,8 +29,8 @@ import (
 func startPair(t *testing.T, b *fakebus.Bus, options ...func(*manage.ManagerConfig)) (one, two *managed) {
 	var both [2]*managed
 	nodes := &fakebus.TwoNodes{Wake: map[string]func(string, time.Duration) bool{
-		"one": func(id string, watch time.Duration) bool { return both[0].WakeJob(id, watch) },
-		"two": func(id string, watch time.Duration) bool { return both[1].WakeJob(id, watch) },
+		"one": func(id string, watch time.Duration) bool { return both[0].Runner.WakeJob(id, watch) },
+		"two": func(id string, watch time.Duration) bool { return both[1].Runner.WakeJob(id, watch) },
 	}}
 	for i, name := range []string{"one", "two"} {
 		asNode := func(c *manage.ManagerConfig) {
@@ -43,7 +43,9 @@ func startPair(t *testing.T, b *fakebus.Bus, options ...func(*manage.ManagerConf
 }
 
 // on calls Create or Rebuild with a requested node, and waits until the queries have settled.
-func (m *managed) on(node string, call func(context.Context, []byte) (string, spec.Warnings, bool, error), text string) {
+func (m *managed) on(
+	node string, call func(context.Context, []byte) (string, spec.Warnings, bool, error), text string,
+) {
 	m.t.Helper()
 	if _, _, _, err := call(change.OnNode(m.t.Context(), node), []byte(text)); err != nil {
 		m.t.Fatal(err)
@@ -78,16 +80,16 @@ func TestQueriesArePlacedByLoad(t *testing.T) {
 			one.create(renamed(`{"name":"q","source":{"topic":"in"},"filter":"t > 1"}`, name))
 			two.wantNode(name, "two")
 		}
-		if _, _, _, err := two.Create(change.OnNode(t.Context(), "three"), []byte(liveSpec)); fault.KindOf(err) != fault.Conflict ||
+		if _, _, _, err := two.Changes.Create(change.OnNode(t.Context(), "three"), []byte(liveSpec)); fault.KindOf(err) != fault.Conflict ||
 			!strings.Contains(err.Error(), `"one"`) {
 			t.Errorf("on an unknown node: %v", err)
 		}
-		two.on("one", two.Create, liveSpec)
+		two.on("one", two.Changes.Create, liveSpec)
 		two.wantNode("q", "one")
-		if _, warnings, _, _ := one.Create(change.OnNode(t.Context(), "two"), []byte(liveSpec)); !strings.Contains(fmt.Sprint(warnings), `stays on node "one"`) {
+		if _, warnings, _, _ := one.Changes.Create(change.OnNode(t.Context(), "two"), []byte(liveSpec)); !strings.Contains(fmt.Sprint(warnings), `stays on node "one"`) {
 			t.Errorf("an existing query on another node gets the warnings %q", warnings)
 		}
-		if err := one.Restart(change.OnNode(t.Context(), "two"), "q"); err != nil {
+		if err := one.Changes.Restart(change.OnNode(t.Context(), "two"), "q"); err != nil {
 			t.Fatal(err)
 		}
 		one.wantNode("q", "two")
@@ -102,8 +104,8 @@ func TestRebuildMovesAQuery(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a","v":9}`, `{"t":12,"k":"a"}`, `{"t":21,"k":"a"}`})
 		sinks := b.Sinks()
 		one, two := startPair(t, b, func(c *manage.ManagerConfig) { c.Sinks = sinks })
-		one.on("one", one.Create, withSink(liveSpec))
-		one.on("two", one.Rebuild, withSink(rebuiltSpec))
+		one.on("one", one.Changes.Create, withSink(liveSpec))
+		one.on("two", one.Changes.Rebuild, withSink(rebuiltSpec))
 		one.wantNode("q", "two")
 		querytest.Append(t, b, 0, `{"t":41,"k":"a"}`)
 		check := func() {
@@ -111,7 +113,7 @@ func TestRebuildMovesAQuery(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			one.wantResults(firstRow, secondRow, `{"k":"a","n":2,"window_start":0,"window_end":20}`,
 				`{"k":"a","n":1,"window_start":20,"window_end":40}`)
-			if s := two.status("q"); s.Sinks[0].Written != 4 || one.Runs().Len() != 0 {
+			if s := two.status("q"); s.Sinks[0].Written != 4 || one.Runner.Len() != 0 {
 				t.Errorf("status %+v", s)
 			}
 		}
@@ -123,7 +125,7 @@ func TestRebuildMovesAQuery(t *testing.T) {
 			t.Errorf("the versions %q were moved", moved)
 		}
 		check()
-		one.must(one.Delete)
+		one.must(one.Changes.Delete)
 		time.Sleep(time.Minute)
 		if left := slices.Concat(b.Stored(fakebus.DataShard, ""), b.Stored(newShard, ""), b.Stored(bus.MetaShard, "cleanup")); len(left) > 0 {
 			t.Errorf("these documents are left: %v", left)
@@ -157,8 +159,8 @@ func TestEachNodeTrimsItsOwnVersions(t *testing.T) {
 			nodes = nodes[1:]
 		})
 		const text = `{"name":"q","source":{"topic":"in"}}`
-		one.on("one", one.Create, text)
-		one.on("two", one.Rebuild, text)
+		one.on("one", one.Changes.Create, text)
+		one.on("two", one.Changes.Rebuild, text)
 		b.Pass(120_000)
 		time.Sleep(time.Minute)
 		if q, err := one.catalogue.Find("q"); err != nil || len(q.Earlier) != 0 || q.Before[output.Results] != 1 {
@@ -181,8 +183,8 @@ func TestSinkFollowsAnEarlierVersionToANewShard(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"a":1}`})
 		one, two := startPair(t, b, withWebhooks(b, allowed))
 		text := `{"name":"q","source":{"topic":"in"},"sink":{"webhook":"` + server.URL + `"}}`
-		one.on("one", one.Create, text)
-		one.on("two", one.Rebuild, text)
+		one.on("one", one.Changes.Create, text)
+		one.on("two", one.Changes.Rebuild, text)
 		one.move(b, func() {})
 		to.answer(http.StatusOK)
 		time.Sleep(time.Minute)
@@ -207,19 +209,19 @@ func TestRefusedRowsFollowAMovedQuery(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"a":1}`})
 		one, _ := startPair(t, b, withWebhooks(b, allowed))
 		spec := `{"name":"q","source":{"topic":"in"},"sink":{"webhook":"` + server.URL + `"}}`
-		one.on("one", one.Create, spec)
-		one.on("two", one.Rebuild, spec)
+		one.on("one", one.Changes.Create, spec)
+		one.on("two", one.Changes.Rebuild, spec)
 		to.answer(http.StatusBadRequest)
 		time.Sleep(10 * time.Minute)
 		one.wantNode("q", "two")
-		if dead, err := fetchtest.DeadLetters(one, "q", 0, 10); err != nil || len(dead.Rows) != 2 {
+		if dead, err := fetchtest.DeadLetters(one.Logs, "q", 0, 10); err != nil || len(dead.Rows) != 2 {
 			t.Errorf("there are %d dead letters, want one for each version: %v", len(dead.Rows), err)
 		}
 	})
 }
 
 // swappedNodes is a cluster in which each node stands in for the other one.
-type swappedNodes struct{ manage.Nodes }
+type swappedNodes struct{ *fakebus.TwoNodes }
 
 func (n swappedNodes) UsualLeaderName(shard uint64) string {
 	return map[string]string{"one": "two", "two": "one"}[n.LeaderName(shard)]
@@ -231,11 +233,11 @@ func TestRebuildOnAStandIn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		one, _ := startPair(t, querytest.Bus(t, nil), func(c *manage.ManagerConfig) {
-			c.Nodes = swappedNodes{c.Nodes}
+			c.Nodes = swappedNodes{c.Nodes.(*fakebus.TwoNodes)}
 		})
-		one.on("two", one.Create, liveSpec)
+		one.on("two", one.Changes.Create, liveSpec)
 		one.wantNode("q", "one")
-		one.on("one", one.Rebuild, liveSpec)
+		one.on("one", one.Changes.Rebuild, liveSpec)
 		one.wantNode("q", "two")
 	})
 }

@@ -92,7 +92,7 @@ func TestViewsKeepTheRulesOfTheirPlanner(t *testing.T) {
 					}
 					s.wantTable("q", c.before...)
 
-					s.check(s.send(s.Edit, sqlSpec("q", strings.ToLower(c.statement))))
+					s.check(s.send(s.Changes.Edit, sqlSpec("q", strings.ToLower(c.statement))))
 					s.wantPlanner("after an edit", version)
 					s.commit(`4={"id":4,"v":1}`)
 					s.wantTable("q", c.after...)
@@ -106,7 +106,7 @@ func TestViewsKeepTheRulesOfTheirPlanner(t *testing.T) {
 					s.wantPlanner("after a migration", version)
 					s.wantTable("q", c.after...)
 
-					s.check(s.send(s.Rebuild, sqlSpec("q", c.statement)))
+					s.check(s.send(s.Changes.Rebuild, sqlSpec("q", c.statement)))
 					s.wantPlanner("after a rebuild", sql.PlannerVersion)
 					s.wantTable("q", c.after...)
 				})
@@ -142,7 +142,7 @@ func TestStateThatDoesNotFitItsPlan(t *testing.T) {
 			!strings.Contains(status.Error, advice) {
 			s.t.Errorf("the query is %s: %s", status.State, status.Error)
 		}
-		s.check(s.send(s.Rebuild, string(s.stored("q").Spec)))
+		s.check(s.send(s.Changes.Rebuild, string(s.stored("q").Spec)))
 	}
 	for _, c := range changedRules {
 		t.Run(c.name, func(t *testing.T) {

@@ -37,14 +37,14 @@ func TestFilterFirstChangesNothing(t *testing.T) {
 		for i, filter := range []string{"n > 37", "n > 37 and offset() >= 0"} {
 			m.create(`{"name":"q","source":{"topic":"in"},"filter":"` + filter + `"}`)
 			m.wantResults(`{"n":38,"tags":["t38"]}`, `{"n":39,"tags":["t39"]}`, `{"n":39,"tags":["t39"]}`)
-			dead, err := fetchtest.DeadLetters(m, "q", 0, 10)
+			dead, err := fetchtest.DeadLetters(m.Logs, "q", 0, 10)
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, row := range dead.Rows {
 				outputs[i] = append(outputs[i], string(row))
 			}
-			m.must(m.Delete)
+			m.must(m.Changes.Delete)
 		}
 		if len(outputs[0]) != 2 || !slices.Equal(outputs[0], outputs[1]) {
 			t.Errorf("the dead letters are\n%s\nwant\n%s", strings.Join(outputs[0], "\n"), strings.Join(outputs[1], "\n"))

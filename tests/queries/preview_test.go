@@ -49,7 +49,7 @@ func TestPreview(t *testing.T) {
 		{2, 10, []string{`{"k":"a","n":1,"window_start":0,"window_end":10}`, `{"k":"b","n":1,"window_start":10,"window_end":20}`}, 2},
 		{0, 10, nil, 0},
 	} {
-		p, err := m.Preview(t.Context(), []byte(strings.Replace(liveSpec, `"event_time"`, `"start":"latest","event_time"`, 1)), c.records, c.limit)
+		p, err := m.Previews.Preview(t.Context(), []byte(strings.Replace(liveSpec, `"event_time"`, `"start":"latest","event_time"`, 1)), c.records, c.limit)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +64,7 @@ func TestPreview(t *testing.T) {
 	if docs := append(b.Stored(bus.MetaShard, ""), b.Stored(fakebus.DataShard, "")...); len(docs) != 0 {
 		t.Errorf("documents are left: %v", docs)
 	}
-	_, err := m.Preview(t.Context(), []byte(`{"name":"q","source":{"topic":"no"}}`), 1, 1)
+	_, err := m.Previews.Preview(t.Context(), []byte(`{"name":"q","source":{"topic":"no"}}`), 1, 1)
 	if fault.KindOf(err) != fault.NotFound {
 		t.Errorf("no such topic: %v", err)
 	}
@@ -104,7 +104,7 @@ func TestPreviewReportsSkippedRecords(t *testing.T) {
 			{`"source":{"query":"w"}`, 6, 9, ""},
 			{`"source":{"query":"w"}`, 4, 9, `results of query "w" and has skipped up to 2 `},
 		} {
-			p, err := m.Preview(t.Context(), []byte(`{"name":"q",`+c.members+"}"), c.records, c.limit)
+			p, err := m.Previews.Preview(t.Context(), []byte(`{"name":"q",`+c.members+"}"), c.records, c.limit)
 			if err != nil || len(p.Gaps) != min(1, len(c.gap)) || !strings.Contains(strings.Join(p.Gaps, ""), c.gap) {
 				t.Errorf("%s over %d records: got %q, %v, want %q", c.members, c.records, p.Gaps, err, c.gap)
 			}
@@ -121,7 +121,7 @@ func TestPreviewLarge(t *testing.T) {
 	}
 	b := querytest.Bus(t, rows[:5000], rows[5000:])
 	for _, spec := range []string{countSpec, `{"name":"q","source":{"topic":"in","until":"end"}}`} {
-		p, err := previewManager(b).Preview(t.Context(), []byte(spec), preview.MaxRecords, preview.MaxRecords)
+		p, err := previewManager(b).Previews.Preview(t.Context(), []byte(spec), preview.MaxRecords, preview.MaxRecords)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -163,7 +163,7 @@ func TestPreviewStopsAtItsDeadline(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`})
 	var looks atomic.Int32
-	p, err := previewManager(b).Preview(endedContext{t.Context(), &looks}, []byte(`{"name":"q","source":{"topic":"in"}}`), 100, 100)
+	p, err := previewManager(b).Previews.Preview(endedContext{t.Context(), &looks}, []byte(`{"name":"q","source":{"topic":"in"}}`), 100, 100)
 	if err != nil || !p.Truncated {
 		t.Errorf("%+v, %v", p, err)
 	}
@@ -177,12 +177,12 @@ func TestPreviewLooksUp(t *testing.T) {
 	airports.Put("airports", "JFK", `{"name":"Kennedy"}`)
 	spec := []byte(`{"name":"q","source":{"topic":"in"},"lookup":{"kv":"airports","key":"o","as":"a","type":"left"},"select":{"n":"a.name"}}`)
 	m := manage.NewManager(manage.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Values: airports, Clock: querytest.Clock{}, Owner: "one"})
-	p, err := m.Preview(t.Context(), spec, 10, 10)
+	p, err := m.Previews.Preview(t.Context(), spec, 10, 10)
 	if err != nil {
 		t.Fatal(err)
 	}
 	querytest.WantRows(t, "rows", p.Rows, `{"n":"Kennedy"}`, `{"n":null}`)
-	if _, err := previewManager(b).Preview(t.Context(), spec, 10, 10); fault.KindOf(err) != fault.Unprocessable {
+	if _, err := previewManager(b).Previews.Preview(t.Context(), spec, 10, 10); fault.KindOf(err) != fault.Unprocessable {
 		t.Errorf("without namespaces: %v", err)
 	}
 }
@@ -195,7 +195,7 @@ func TestPreviewShowsFailures(t *testing.T) {
 		rows[i] = "broken"
 	}
 	m := previewManager(querytest.Bus(t, append(rows, `{"t":20,"k":"a"}`, `{"t":1,"k":"late"}`)))
-	p, err := m.Preview(t.Context(), []byte(liveSpec), 100, 10)
+	p, err := m.Previews.Preview(t.Context(), []byte(liveSpec), 100, 10)
 	if err != nil || len(p.DeadLetters) != maxPreviewFailures || len(p.Late) != 1 {
 		t.Errorf("%d dead letters, %d late rows: %v", len(p.DeadLetters), len(p.Late), err)
 	}

@@ -45,7 +45,7 @@ func tablesABC(t *testing.T) *fakebus.Bus {
 // pushed returns the pushed filters in the plan of a query.
 func (m *managed) pushed(name string) string {
 	m.t.Helper()
-	text, err := m.Plan(m.t.Context(), name, "text")
+	text, err := m.Status.Plan(m.t.Context(), name, "text")
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -128,14 +128,14 @@ func writeRandomRows(t *testing.T, b *fakebus.Bus, random *rand.Rand, topic stri
 func (m *managed) outcome(name string) (list []string) {
 	m.t.Helper()
 	synctest.Wait()
-	page, err := m.ViewInOrder(m.t.Context(), name, view.Order{Limit: view.MaxRows})
+	page, err := m.Views.ViewInOrder(m.t.Context(), name, view.Order{Limit: view.MaxRows})
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	for _, row := range page.Rows {
 		list = append(list, string(row))
 	}
-	dead, err := fetchtest.DeadLetters(m, name, 0, 10_000)
+	dead, err := fetchtest.DeadLetters(m.Logs, name, 0, 10_000)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -176,14 +176,14 @@ func TestPushedFiltersAndUpgrades(t *testing.T) {
 		if got := m.pushed("q"); got != "" {
 			t.Errorf("after the upgrade: %s", got)
 		}
-		if _, _, _, err := m.Rebuild(t.Context(), []byte(joinOfThree("q", "", "", "left.x == 2"))); err != nil {
+		if _, _, _, err := m.Changes.Rebuild(t.Context(), []byte(joinOfThree("q", "", "", "left.x == 2"))); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
 		if got := m.pushed("q"); got != "left.x == 2" {
 			t.Errorf("after a rebuild: %q", got)
 		}
-		_, _, _, err := m.Edit(t.Context(), []byte(joinOfThree("q", "", "", "left.x == 3")))
+		_, _, _, err := m.Changes.Edit(t.Context(), []byte(joinOfThree("q", "", "", "left.x == 3")))
 		if err == nil || !strings.Contains(err.Error(), "state=rebuild") {
 			t.Errorf("edit of the filter: %v", err)
 		}
@@ -201,7 +201,7 @@ func TestTableCreatedDuringAnUpgrade(t *testing.T) {
 		defer m.stop()
 		m.storeBeside03(fmt.Sprintf(spec, "q", ""))
 		m.create(fmt.Sprintf(spec, "after", ""))
-		if _, _, _, err := m.Edit(t.Context(), fmt.Appendf(nil, spec, "q", `,"results":{"ttl":"1d"}`)); err != nil {
+		if _, _, _, err := m.Changes.Edit(t.Context(), fmt.Appendf(nil, spec, "q", `,"results":{"ttl":"1d"}`)); err != nil {
 			t.Fatal(err)
 		}
 		for name, want := range map[string]int{"q": 1, "after": 0} {

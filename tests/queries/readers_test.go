@@ -55,14 +55,14 @@ func TestQueriesThatCannotBeRead(t *testing.T) {
 			call                specCall
 			spec, pointer, text string
 		}{
-			{m.Create, named("q", `"source":{"query":"total"},`+sumBy), "/source/query", `no stage or query "total", did you mean "Totals"?`},
-			{m.Create, named("q", `"with":{"sums":{`+fromW+`}},"source":{"query":"sum"}`), "/source/query", `did you mean "sums"?`},
-			{m.Create, named("q", `"source":{"query":"q"}`), "/source/query", "cannot read its own results"},
-			{m.Rebuild, named("w", fromW), "/source/query", "cannot read its own results"},
-			{m.Rebuild, named("w", `"source":[{"query":"last"}]`), "/source/0/query", "w reads last reads Totals reads w"},
-			{m.Create, named("q", fromW+`,"select":{"x":"vv"}`), "/select/x", `of query "w", which have k, v, did you mean "v"?`},
-			{m.Create, named("q", `"source":{"query":"w","event_time":"v"}`), "/source/event_time", "has no meaning"},
-			{m.Create, named("q", `"source":{"topic":"$results/1"}`), "/source/topic", "there is no topic"},
+			{m.Changes.Create, named("q", `"source":{"query":"total"},`+sumBy), "/source/query", `no stage or query "total", did you mean "Totals"?`},
+			{m.Changes.Create, named("q", `"with":{"sums":{`+fromW+`}},"source":{"query":"sum"}`), "/source/query", `did you mean "sums"?`},
+			{m.Changes.Create, named("q", `"source":{"query":"q"}`), "/source/query", "cannot read its own results"},
+			{m.Changes.Rebuild, named("w", fromW), "/source/query", "cannot read its own results"},
+			{m.Changes.Rebuild, named("w", `"source":[{"query":"last"}]`), "/source/0/query", "w reads last reads Totals reads w"},
+			{m.Changes.Create, named("q", fromW+`,"select":{"x":"vv"}`), "/select/x", `of query "w", which have k, v, did you mean "v"?`},
+			{m.Changes.Create, named("q", `"source":{"query":"w","event_time":"v"}`), "/source/event_time", "has no meaning"},
+			{m.Changes.Create, named("q", `"source":{"topic":"$results/1"}`), "/source/topic", "there is no topic"},
 		} {
 			code := spec.CodeInvalid
 			if c.pointer == "/source/topic" {
@@ -88,17 +88,17 @@ func TestQueryWithReadersIsNotDeleted(t *testing.T) {
 		m.create(named("w", timedIn))
 		m.create(named("a", fromW))
 		m.create(named("b", perRange))
-		wantFault(t, m.Delete(t.Context(), "w"), codeHasReaders, nil, `read by "a", "b"`)
+		wantFault(t, m.Changes.Delete(t.Context(), "w"), codeHasReaders, nil, `read by "a", "b"`)
 		if s := m.status("w"); !slices.Equal(s.Readers, []string{"a", "b"}) {
 			t.Errorf("the readers are %q", s.Readers)
 		}
-		_, _ = m.Delete(t.Context(), "a"), m.Delete(t.Context(), "b")
+		_, _ = m.Changes.Delete(t.Context(), "a"), m.Changes.Delete(t.Context(), "b")
 
 		docs.first = func() { m.create(named("a", fromW)) }
-		wantFault(t, m.Delete(t.Context(), "w"), codeHasReaders, nil, `read by "a"`)
-		_ = m.Delete(t.Context(), "a")
-		docs.first = func() { _ = m.Delete(t.Context(), "w") }
-		wantFault(t, m.send(m.Create, named("a", fromW)), spec.CodeInvalid, "/source/query", "no stage or query")
+		wantFault(t, m.Changes.Delete(t.Context(), "w"), codeHasReaders, nil, `read by "a"`)
+		_ = m.Changes.Delete(t.Context(), "a")
+		docs.first = func() { _ = m.Changes.Delete(t.Context(), "w") }
+		wantFault(t, m.send(m.Changes.Create, named("a", fromW)), spec.CodeInvalid, "/source/query", "no stage or query")
 		m.stop()
 	})
 }
@@ -137,23 +137,23 @@ func TestReadersAreRebuilt(t *testing.T) {
 			}
 		}
 		want("at first", `{"k":"a","v":3}`, `{"k":"b","v":4}`)
-		if err := m.send(m.Rebuild, named("w", tableIn+`,"filter":"v > 1",`+sumBy)); err != nil {
+		if err := m.send(m.Changes.Rebuild, named("w", tableIn+`,"filter":"v > 1",`+sumBy)); err != nil {
 			t.Fatal(err)
 		}
 		want("after a rebuild", `{"k":"b","v":4}`)
 
-		_ = m.Pause(t.Context(), "middle")
+		_ = m.Changes.Pause(t.Context(), "middle")
 		querytest.Append(t, b, 0, `{"id":3,"k":"c","v":5}`)
-		_ = m.Restart(t.Context(), "w")
+		_ = m.Changes.Restart(t.Context(), "w")
 		settle()
 		if !strings.Contains(fmt.Sprint(m.status("middle").Warnings), "has been rebuilt or restarted") ||
 			!strings.Contains(fmt.Sprint(m.status("q").Warnings), `"middle", which it reads, is paused`) {
 			t.Errorf("the warnings are %q and %q", m.status("middle").Warnings, m.status("q").Warnings)
 		}
-		_ = m.Resume(t.Context(), "middle")
+		_ = m.Changes.Resume(t.Context(), "middle")
 		want("after a restart", `{"k":"c","v":5}`)
 
-		_ = m.Restart(t.Context(), "w")
+		_ = m.Changes.Restart(t.Context(), "w")
 		querytest.Append(t, b, 0, `{"id":4,"k":"a","v":7}`)
 		want("after another one", `{"k":"a","v":9}`, `{"k":"c","v":5}`)
 		m.stop()
@@ -171,11 +171,11 @@ func TestChangesThatWouldBreakAReader(t *testing.T) {
 		m.create(named("middle", fromW))
 		m.create(named("q", strings.Replace(perRange, `"w"`, `"middle"`, 1)))
 		renamed := named("w", timedIn+`,"select":{"value":"v"}`)
-		for _, call := range []specCall{m.Edit, m.Rebuild} {
+		for _, call := range []specCall{m.Changes.Edit, m.Changes.Rebuild} {
 			wantFault(t, m.send(call, renamed), codeHasReaders, nil, `break query "q"`, `"/aggregate/v"`, `"v" is not a field`)
 		}
-		wantFault(t, m.send(m.Rebuild, named("w", tableIn+`,"select":{"v":"v"}`)), codeHasReaders, nil, `break query "q"`)
-		if err := m.send(m.Edit, named("w", timedIn+`,"select":{"v":"v * 10","more":"t"}`)); err != nil {
+		wantFault(t, m.send(m.Changes.Rebuild, named("w", tableIn+`,"select":{"v":"v"}`)), codeHasReaders, nil, `break query "q"`)
+		if err := m.send(m.Changes.Edit, named("w", timedIn+`,"select":{"v":"v * 10","more":"t"}`)); err != nil {
 			t.Fatal(err)
 		}
 		m.create(named("new", `"source":{"query":"middle"},"select":{"more":"more"}`))
@@ -183,12 +183,12 @@ func TestChangesThatWouldBreakAReader(t *testing.T) {
 		querytest.WantRows(t, "results", m.rowsOf("q"), `{"n":2,"v":21,"window_start":0,"window_end":40}`)
 		querytest.WantRows(t, "new", m.rowsOf("new"), `{"more":null}`, `{"more":2}`, `{"more":40}`)
 
-		_ = m.Delete(t.Context(), "new")
-		_ = m.Pause(t.Context(), "w")
-		if err := m.send(m.Rebuild, named("w", timedIn+`,"select":{"v":"v"}`)); err != nil {
+		_ = m.Changes.Delete(t.Context(), "new")
+		_ = m.Changes.Pause(t.Context(), "w")
+		if err := m.send(m.Changes.Rebuild, named("w", timedIn+`,"select":{"v":"v"}`)); err != nil {
 			t.Fatal(err)
 		}
-		wantFault(t, m.send(m.Create, named("new", fromW+`,"select":{"more":"more"}`)), spec.CodeInvalid, "/select/more",
+		wantFault(t, m.send(m.Changes.Create, named("new", fromW+`,"select":{"more":"more"}`)), spec.CodeInvalid, "/select/more",
 			"is being rebuilt")
 		m.stop()
 	})
@@ -203,7 +203,7 @@ func TestAccessToReaders(t *testing.T) {
 		m.create(named("w", timedIn))
 		m.create(named("middle", fromW))
 		m.create(named("q", `"source":{"query":"middle"}`))
-		if got, err := m.Touched("q"); err != nil || !slices.Equal(got.Topics, []string{"in"}) {
+		if got, err := m.Dependencies.Touched("q"); err != nil || !slices.Equal(got.Topics, []string{"in"}) {
 			t.Errorf("the reader touches %+v, %v", got, err)
 		}
 		if got := authz.TouchedBySpec([]byte(named("x", `"source":[{"query":"w"},{"topic":"a"}]`)), connectors.SinkKinds()); !got.Queries || len(got.Topics) != 1 {
@@ -212,9 +212,9 @@ func TestAccessToReaders(t *testing.T) {
 		ctx := authz.WithAccess(t.Context(), func(name string, of authz.Touched) error {
 			return fault.New(fault.Forbidden, "forbidden", "%s touches %s", name, of.Topics)
 		})
-		_, _, _, err := m.Create(ctx, []byte(named("x", `"source":{"query":"q"}`)))
+		_, _, _, err := m.Changes.Create(ctx, []byte(named("x", `"source":{"query":"q"}`)))
 		wantFault(t, err, "forbidden", "/source/query", "q touches [in]")
-		_, err = m.Preview(ctx, []byte(named("x", fromW)), 10, 10)
+		_, err = m.Previews.Preview(ctx, []byte(named("x", fromW)), 10, 10)
 		wantFault(t, err, "forbidden", "/source/query", "w touches [in]")
 		m.stop()
 	})
@@ -229,7 +229,7 @@ func TestWindowsOfARebuiltWriterAreSwept(t *testing.T) {
 		m.create(named("w", timedIn))
 		m.create(named("q", perRange+`,"sink":{"kv":"ns","key":"window_start"}`))
 		settle()
-		if err := m.send(m.Rebuild, named("w", timedIn+`,"filter":"v > 1"`)); err != nil {
+		if err := m.send(m.Changes.Rebuild, named("w", timedIn+`,"filter":"v > 1"`)); err != nil {
 			t.Fatal(err)
 		}
 		settle()

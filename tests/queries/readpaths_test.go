@@ -41,7 +41,7 @@ func TestReadersOfGroupsByPaths(t *testing.T) {
 				"_groups": `"group_by":["` + c.path + `"],"select":{"c":"` + c.path + `.c"}`,
 			} {
 				name := "of_" + c.name + suffix
-				if _, _, _, err := m.Create(t.Context(), []byte(named(name, `"source":{"query":"`+c.name+`"},`+reader))); err != nil {
+				if _, _, _, err := m.Changes.Create(t.Context(), []byte(named(name, `"source":{"query":"`+c.name+`"},`+reader))); err != nil {
 					t.Errorf("%s: %v", name, err)
 				} else if got := strings.Join(m.tableOf(name), ""); got != `{"c":1}{"c":2}` {
 					t.Errorf("%s has %s", name, got)

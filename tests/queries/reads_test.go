@@ -34,7 +34,7 @@ func settle() {
 func (m *managed) rowsOf(name string) (list []string) {
 	m.t.Helper()
 	settle()
-	rows, err := fetchtest.Results(m, name, 0, 1000)
+	rows, err := fetchtest.Results(m.Logs, name, 0, 1000)
 	if err != nil || rows.Stopped != nil {
 		m.t.Fatal(name, err, rows.Stopped)
 	}
@@ -48,7 +48,7 @@ func (m *managed) rowsOf(name string) (list []string) {
 func (m *managed) tableOf(name string) (list []string) {
 	m.t.Helper()
 	settle()
-	page, err := m.ViewInOrder(m.t.Context(), name, view.Order{Limit: 1000})
+	page, err := m.Views.ViewInOrder(m.t.Context(), name, view.Order{Limit: 1000})
 	if err != nil {
 		m.t.Fatal(name, err)
 	}
@@ -273,7 +273,7 @@ func TestReadingSurvives(t *testing.T) {
 					}
 					return map[bool]fakebus.Outcome{true: outcome}[call == n]
 				})
-				_, _, _, _ = m.Create(t.Context(), []byte(named("q", perRange)))
+				_, _, _, _ = m.Changes.Create(t.Context(), []byte(named("q", perRange)))
 				for _, record := range []string{`{"t":31,"v":4}`, `{"t":45,"v":8}`, `{"t":85,"v":0}`} {
 					querytest.Append(t, b, 0, record)
 					time.Sleep(time.Second)
@@ -303,21 +303,21 @@ func TestReaderAndTrimmedResults(t *testing.T) {
 		feed(t, b, 1, 40, record)
 		wantFirst(t, b, "$results/1", 20, 40)
 		m.create(named("q", fromW))
-		_, warnings, _, err := m.Create(t.Context(), []byte(named("rest", `"source":{"query":"stream"}`)))
+		_, warnings, _, err := m.Changes.Create(t.Context(), []byte(named("rest", `"source":{"query":"stream"}`)))
 		if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], `first results of query "stream" have been trimmed`) {
 			t.Errorf("the reader of a stream: %q, %v", warnings, err)
 		}
 		querytest.WantRows(t, "at the start", m.tableOf("q"), m.tableOf("w")...)
 		before := len(m.rowsOf("rest"))
 		for _, name := range []string{"q", "rest"} {
-			_ = m.Pause(t.Context(), name)
+			_ = m.Changes.Pause(t.Context(), name)
 		}
 		feed(t, b, 40, 70, record)
 		if s := m.status("q"); s.Partitions[0].Query != "w" || s.Partitions[0].Lag < 20 {
 			t.Errorf("the paused reader has %+v", s.Partitions)
 		}
 		for _, name := range []string{"q", "rest"} {
-			_ = m.Resume(t.Context(), name)
+			_ = m.Changes.Resume(t.Context(), name)
 		}
 		querytest.WantRows(t, "after a pause", m.tableOf("q"), m.tableOf("w")...)
 		if n := len(m.rowsOf("rest")); n != before+30 {
@@ -453,13 +453,13 @@ func TestResultsOfRelease03(t *testing.T) {
 		m = startManager(t, b, "two")
 		m.create(named("plain", fromW))
 		querytest.WantRows(t, "without windows", m.rowsOf("plain"), `{"t":1,"v":1}`)
-		_, warnings, _, err := m.Create(t.Context(), []byte(named("q", perRange)))
+		_, warnings, _, err := m.Changes.Create(t.Context(), []byte(named("q", perRange)))
 		settle()
 		if err != nil || !strings.Contains(fmt.Sprint(warnings), "POST /queries/w/restart") || m.status("q").Rows.DeadLettered != 1 {
 			t.Errorf("with windows: %q, %+v, %v", warnings, m.status("q").Rows, err)
 		}
 		querytest.Append(t, b, 0, `{"t":1,"v":1}`, `{"t":40}`)
-		_ = m.Restart(t.Context(), "w")
+		_ = m.Changes.Restart(t.Context(), "w")
 		if rows := m.rowsOf("q"); len(rows) == 0 || rows[len(rows)-1] != `{"n":1,"v":1,"window_start":0,"window_end":40}` {
 			t.Errorf("after the restart: %q", rows)
 		}

@@ -35,7 +35,7 @@ func withSink(spec string) string {
 // rebuild gives "q" another spec and lets a few seconds of the bubble pass.
 func (m *managed) rebuild(spec string) (existing bool, err error) {
 	m.t.Helper()
-	_, _, existing, err = m.Rebuild(m.t.Context(), []byte(spec))
+	_, _, existing, err = m.Changes.Rebuild(m.t.Context(), []byte(spec))
 	time.Sleep(3 * time.Second)
 	synctest.Wait()
 	return existing, err
@@ -51,7 +51,7 @@ func TestSemantics13Rebuild(t *testing.T) {
 		m := sinkManager(t, b, sinks, "one")
 		m.create(withSink(liveSpec))
 		old := m.wantResults(firstRow, secondRow)
-		next, err := m.WaitResults("q", old.Next)
+		next, err := m.Logs.WaitResults("q", old.Next)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,7 +69,7 @@ func TestSemantics13Rebuild(t *testing.T) {
 			len(s.Sinks) != 1 || s.Sinks[0].Written != 3 {
 			t.Errorf("status %+v", s)
 		}
-		if next, err = m.WaitResults("q", rows.Next); err != nil {
+		if next, err = m.Logs.WaitResults("q", rows.Next); err != nil {
 			t.Fatal(err)
 		}
 		querytest.Append(t, b, 0, `{"t":41,"k":"a"}`)
@@ -85,14 +85,14 @@ func TestSemantics13Rebuild(t *testing.T) {
 		m.stop()
 		m = sinkManager(t, b, sinks, "two")
 		m.wantResults(all...)
-		if middle, err := fetchtest.Results(m, "q", 1, 2); err != nil || len(middle.Rows) != 2 || string(middle.Rows[1]) != mended || middle.Next != 3 {
+		if middle, err := fetchtest.Results(m.Logs, "q", 1, 2); err != nil || len(middle.Rows) != 2 || string(middle.Rows[1]) != mended || middle.Next != 3 {
 			t.Errorf("%+v, %v", middle, err)
 		}
 		for i := range all {
 			all[i] = "-=" + all[i]
 		}
 		querytest.WantRows(t, "sink", querytest.Records(t, b, "out", 0), all...)
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		if err := b.DeleteTopic(t.Context(), "out"); err != nil {
 			t.Fatal(err)
 		}
@@ -203,7 +203,7 @@ func TestRebuildWithASlowSink(t *testing.T) {
 		if s := m.status("q"); len(s.Sinks) != 1 || s.Sinks[0].Written != 3 || s.Sinks[0].Error != "" {
 			t.Errorf("sinks %+v", s.Sinks)
 		}
-		plan, err := m.Plan(t.Context(), "q", "text")
+		plan, err := m.Status.Plan(t.Context(), "q", "text")
 		if want := "sink_results: 1 rows in, 1 out"; err != nil || !strings.Contains(string(plan), want) {
 			t.Errorf("%v\n%s\nwithout %q", err, plan, want)
 		}
@@ -267,7 +267,7 @@ func interruptRebuild(t *testing.T, n int, outcome fakebus.Outcome) (reached boo
 		`{"k":"a","n":1,"window_start":20,"window_end":30}`, `{"k":"a","n":1,"window_start":30,"window_end":40}`}
 	from := int(two.status("q").ResultsFrom)
 	want := old[:from:from]
-	fresh, err := fetchtest.Results(two, "fresh", 0, 100)
+	fresh, err := fetchtest.Results(two.Logs, "fresh", 0, 100)
 	if err != nil || len(fresh.Rows) != 3 || from < 2 {
 		t.Errorf("%d rows of the new spec from %d on, %v", len(fresh.Rows), from, err)
 	}
@@ -310,7 +310,7 @@ func TestRebuildFails(t *testing.T) {
 		if s := m.status("q"); s.Rebuild != nil {
 			t.Errorf("the rebuild goes on: %+v", s.Rebuild)
 		}
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		if _, err := m.rebuild(rebuiltSpec); err != nil {
 			t.Fatal(err)
 		}
@@ -321,23 +321,23 @@ func TestRebuildFails(t *testing.T) {
 		if _, err := m.rebuild(other); err != nil { // in place of the first
 			t.Fatal(err)
 		}
-		m.must(m.Resume)
+		m.must(m.Changes.Resume)
 		time.Sleep(3 * time.Second)
 		if s := m.status("q"); string(s.Spec) != other || s.State != stateRunning || s.ResultsFrom != 2 {
 			t.Errorf("status %+v", s)
 		}
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		if _, err := m.rebuild(liveSpec); err != nil {
 			t.Fatal(err)
 		}
 		edited := strings.Replace(other, "v == nil", "v != 1", 1)
-		if _, warnings, _, err := m.Edit(t.Context(), []byte(edited)); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "rebuild") {
+		if _, warnings, _, err := m.Changes.Edit(t.Context(), []byte(edited)); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "rebuild") {
 			t.Errorf("warnings %q, %v", warnings, err)
 		}
 		if _, err := m.rebuild(liveSpec); err != nil {
 			t.Fatal(err)
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		checkClean(t, b)
 		m.stop()
 	})
@@ -356,7 +356,7 @@ func TestRebuiltRowsAreTrimmed(t *testing.T) {
 			t.Fatal(err)
 		}
 		feed(t, b, 6, 26, record)
-		rows, err := fetchtest.Results(m, "q", 2, 1)
+		rows, err := fetchtest.Results(m.Logs, "q", 2, 1)
 		if err != nil || rows.Skipped != int64(rows.From)-2 || len(rows.Rows) != 1 || string(rows.Rows[0]) != fmt.Sprintf(`{"b":%d}`, rows.From-4) {
 			t.Errorf("%+v, %v, %s", rows, err, rows.Rows)
 		}
@@ -366,7 +366,7 @@ func TestRebuiltRowsAreTrimmed(t *testing.T) {
 		if s := m.status("q"); s.ResultsFrom != 5 {
 			t.Errorf("status %+v", s)
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		checkClean(t, b)
 		m.stop()
 	})
@@ -416,7 +416,7 @@ func TestRebuildWithRefusedRows(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if dead, err := fetchtest.DeadLetters(m, "q", 0, 10); err != nil || len(dead.Rows) != 6 {
+		if dead, err := fetchtest.DeadLetters(m.Logs, "q", 0, 10); err != nil || len(dead.Rows) != 6 {
 			t.Errorf("%d dead letters, %v", len(dead.Rows), err)
 		}
 		if !slices.Equal(ends, []string{"1 true", "2 true"}) {
@@ -447,7 +447,7 @@ func TestRestartDuringRebuild(t *testing.T) {
 		spec := `{"name":"q","source":{"topic":"in"},"select":{"a":"a"},"sink":{"webhook":"` + server.URL + `"}}`
 		m.create(spec)
 		time.Sleep(time.Minute)
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		// The new spec may replace the old one before that has written a row. So the replacement is refused for a while.
 		b.Interfere(func(_ int, txn bus.Txn) fakebus.Outcome {
 			for _, doc := range txn.Puts {
@@ -460,7 +460,7 @@ func TestRestartDuringRebuild(t *testing.T) {
 		if _, err := m.rebuild(strings.Replace(spec, `{"a"`, `{"b"`, 1)); err != nil {
 			t.Fatal(err)
 		}
-		m.must(m.Restart)
+		m.must(m.Changes.Restart)
 		time.Sleep(10 * time.Second)
 		b.Interfere(nil)
 		time.Sleep(time.Minute)
@@ -469,7 +469,7 @@ func TestRestartDuringRebuild(t *testing.T) {
 		if !slices.Equal(got, []string{old, old, next}) {
 			t.Errorf("the webhook got %q, status %+v", got, m.status("q"))
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		checkClean(t, b)
 		m.stop()
 	})

@@ -70,15 +70,15 @@ func (s *sourceScene) recompute(call, text string) (warnings spec.Warnings) {
 	case "changed":
 		text = changed
 	case "restart":
-		warnings = s.RestartWarnings(ctx, "q")
-		s.check(s.Restart(ctx, "q"))
+		warnings = s.Changes.RestartWarnings(ctx, "q")
+		s.check(s.Changes.Restart(ctx, "q"))
 		return warnings
 	case "replace":
-		result, err := s.Redefine(ctx, change.Redefinition{Name: "q", Spec: []byte(changed), AllowLoss: true})
+		result, err := s.Changes.Redefine(ctx, change.Redefinition{Name: "q", Spec: []byte(changed), AllowLoss: true})
 		s.check(err)
 		return result.Warnings
 	}
-	_, warnings, _, err := s.Rebuild(ctx, []byte(text))
+	_, warnings, _, err := s.Changes.Rebuild(ctx, []byte(text))
 	s.check(err)
 	return warnings
 }

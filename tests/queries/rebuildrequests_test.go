@@ -55,15 +55,15 @@ func TestRequestsDuringRebuild(t *testing.T) {
 			defer m.stop()
 			m.create(liveSpec)
 			if c.first != failing {
-				m.must(m.Pause) // so that the rebuild stays in progress
+				m.must(m.Changes.Pause) // so that the rebuild stays in progress
 			}
 			if _, err := m.rebuild(c.first); err != nil {
 				t.Fatal(err)
 			}
 			before, _ := m.catalogue.Find("q")
-			send := m.Rebuild
+			send := m.Changes.Rebuild
 			if c.edits {
-				send = m.Edit
+				send = m.Changes.Edit
 			}
 			_, warnings, _, err := send(t.Context(), []byte(c.second))
 			if err != nil || before.Rebuild == nil {

@@ -75,7 +75,7 @@ func (s *keyScene) append(topic string, r log.Record) {
 func (s *keyScene) wantView(want ...string) {
 	s.t.Helper()
 	time.Sleep(5 * time.Second) // of the bubble's clock, for the interval between changes
-	page, err := s.ViewInOrder(s.t.Context(), "q", view.Order{Limit: 1000})
+	page, err := s.Views.ViewInOrder(s.t.Context(), "q", view.Order{Limit: 1000})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -282,7 +282,7 @@ func TestWarningsAboutKeysWithSchemas(t *testing.T) {
 	} {
 		withKeys(t, want, func(t *testing.T, s *keyScene) {
 			s.registry.Put("in-key", "AVRO", idKeySchema)
-			_, warnings, _, err := s.Create(t.Context(), []byte(named("q", members)))
+			_, warnings, _, err := s.Changes.Create(t.Context(), []byte(named("q", members)))
 			if got := strings.Join(warnings, "\n"); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
 				t.Errorf("%s: %q, %v", members, got, err)
 			}
@@ -329,7 +329,7 @@ func TestPlainProtobufKeepsKeysApart(t *testing.T) {
 			s.restart()
 			s.put("in", `{"at":1700000000.123456782}`, "\x08\x02\x10\x07")
 			s.wantView(`{"a":1}`, `{"a":2}`)
-			s.must(s.Restart)
+			s.must(s.Changes.Restart)
 			s.wantView(`{"a":1}`, `{"a":2}`)
 		})
 	}
@@ -360,10 +360,10 @@ func TestTextOfBinaryKeys(t *testing.T) {
 			s.put("in", "\x00\xff", `{"v":1}`)
 			s.wantView(`{"v":1}`)
 			check(strings.Join(l.rowsIn(t, "q"), ""))
-			rows, _ := fetchtest.Results(s, "q", 0, 1)
+			rows, _ := fetchtest.Results(s.Logs, "q", 0, 1)
 			rows.Mark()
 			check(string(rows.Rows[0]))
-			changes, err := s.FollowView(t.Context(), "q", view.Order{}, "")
+			changes, err := s.Views.FollowView(t.Context(), "q", view.Order{}, "")
 			if err != nil {
 				t.Fatal(err)
 			}

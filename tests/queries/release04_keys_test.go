@@ -25,7 +25,7 @@ func TestRebuildCorrectsFalseKey(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := m.Get(t.Context(), "q")
+			s, err := m.Status.Get(t.Context(), "q")
 			if s.Rebuild != nil {
 				s = *s.Rebuild
 			}
@@ -38,7 +38,7 @@ func TestRebuildCorrectsFalseKey(t *testing.T) {
 		}
 		check("x", true)
 		for _, want := range []bool{false, true} {
-			if _, _, existing, err := m.Rebuild(t.Context(), []byte(text)); err != nil || existing != want {
+			if _, _, existing, err := m.Changes.Rebuild(t.Context(), []byte(text)); err != nil || existing != want {
 				t.Fatalf("existing %t, error %v", existing, err)
 			}
 		}

@@ -78,7 +78,7 @@ func TestReadersOfRelease04(t *testing.T) {
 		mixes := named("w", `"source":`+timesTable+`,"filter":"id != 2","select":{"x":"id == 1 ? day : at"}`)
 		s.storeAs04(mixes)
 		s.create(named("between", `"source":{"query":"w"}`))
-		_, warnings, _, err := s.Create(t.Context(),
+		_, warnings, _, err := s.Changes.Create(t.Context(),
 			[]byte(named("r", `"source":{"query":"between"},"aggregate":{"n":"count_distinct(x)"}`)))
 		const advice = "PUT /queries/w?state=rebuild"
 		if err != nil || !strings.Contains(strings.Join(warnings, ""), advice) {
@@ -115,7 +115,7 @@ func TestNewQueriesWithArithmetic04(t *testing.T) {
 				t.Errorf("%s lacks %q", got, part)
 			}
 		}
-		warnings, err := s.Validate(t.Context(), []byte(named("q", `"with":{"rows":{"source":`+timesTable+`},`+
+		warnings, err := s.Changes.Validate(t.Context(), []byte(named("q", `"with":{"rows":{"source":`+timesTable+`},`+
 			`"a":{"source":{"query":"rows"},"lookup":{"kv":"ids","key":"id","as":"id"},`+
 			`"select":{"id":"id","x":"at + span"}}},"source":{"query":"a"},`+
 			`"sink":{"kv":"out","key":"id"}`)))

@@ -64,7 +64,7 @@ func TestResendIsNeverRefused(t *testing.T) {
 
 func checkResend(t *testing.T, m *managed, members, reason string) {
 	calls := map[string]func(context.Context, []byte) (string, spec.Warnings, bool, error){
-		"create": m.Create, "edit": m.Edit, "rebuild": m.Rebuild,
+		"create": m.Changes.Create, "edit": m.Changes.Edit, "rebuild": m.Changes.Rebuild,
 	}
 	for verb, call := range calls {
 		text := "// " + verb + "\n{ " + members + ",\n \"name\": \"q\" }"
@@ -84,7 +84,7 @@ func checkResend(t *testing.T, m *managed, members, reason string) {
 			}
 		}
 	}
-	if warnings, err := m.Validate(t.Context(), []byte(`{"name":"q",`+members+`}`)); err != nil || warnings == nil {
+	if warnings, err := m.Changes.Validate(t.Context(), []byte(`{"name":"q",`+members+`}`)); err != nil || warnings == nil {
 		t.Errorf("validate: %q, %v", warnings, err)
 	}
 }
@@ -99,14 +99,14 @@ func TestResendDuringRebuild(t *testing.T) {
 		m.stop()
 		m.create(liveSpec)
 		next := strings.Replace(liveSpec, "count()", "count(k)", 1)
-		if _, _, _, err := m.Rebuild(t.Context(), []byte(next)); err != nil {
+		if _, _, _, err := m.Changes.Rebuild(t.Context(), []byte(next)); err != nil {
 			t.Fatal(err)
 		}
 		if err := b.DeleteTopic(t.Context(), "in"); err != nil {
 			t.Fatal(err)
 		}
 		for _, text := range []string{next, liveSpec} {
-			_, _, _, err := m.Rebuild(t.Context(), []byte(text))
+			_, _, _, err := m.Changes.Rebuild(t.Context(), []byte(text))
 			if q, _ := m.catalogue.Find("q"); err != nil || (q.Rebuild != nil) != (text == next) {
 				t.Errorf("%s: %v, %+v", text, err, q.Entry)
 			}

@@ -72,12 +72,12 @@ func TestRestoringIsNotStalled(t *testing.T) {
 			nodes[0].create(liveSpec)
 			leaders.move("one")
 			time.Sleep(time.Second) // virtual time
-			nodes[0].must(nodes[0].Pause)
+			nodes[0].must(nodes[0].Changes.Pause)
 			querytest.Append(t, b.Bus, 0, `{"t":2,"k":"a"}`)
 			time.Sleep(5 * time.Minute)
 			b.slow.Store(true)
 			b.failsOnce.Store(afterError)
-			nodes[0].must(nodes[0].Resume)
+			nodes[0].must(nodes[0].Changes.Resume)
 			for second := range 90 {
 				time.Sleep(time.Second)
 				for _, m := range nodes {

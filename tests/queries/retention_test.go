@@ -65,7 +65,7 @@ func TestResultsAreBounded(t *testing.T) {
 		}
 		m.stop()
 		m = startManager(t, b, "two", node)
-		rows, err := fetchtest.Results(m, "q", 3, 2)
+		rows, err := fetchtest.Results(m.Logs, "q", 3, 2)
 		if err != nil || rows.Skipped < 41 || rows.From != 3+log.Offset(rows.Skipped) || len(rows.Rows) != 2 || rows.Next != rows.From+2 {
 			t.Errorf("%+v, %v", rows, err)
 		}
@@ -74,7 +74,7 @@ func TestResultsAreBounded(t *testing.T) {
 		if s := m.status("sized"); s.ResultsBytes == 0 || s.DeadBytes == 0 {
 			t.Errorf("status %+v", s)
 		}
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		b.Pass(60_000)
 		time.Sleep(2 * time.Second)
 		wantFirst(t, b, output.Results.Topic("1"), 70, 70) // a paused query's rows grow old too
@@ -176,7 +176,7 @@ func TestResultsAreTrimmedWhenTheDiskIsFull(t *testing.T) {
 				t.Errorf("group %d: got %.60s, want %.60s", i, got, want)
 			}
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		if _, ok := b.Topic(output.View.Topic("5")); ok {
 			t.Error("the copy for the view outlives its query")
 		}
@@ -214,7 +214,7 @@ func TestUnfinishedRoundIsNotTrimmed(t *testing.T) {
 			defer m.stop()
 			m.create(`{"name":"q","source":{"topic":"in"},"results":{"ttl":"1m"},` + rest + `}`)
 			feed(t, b, 1, 11, func(i int) string { return fmt.Sprintf(`{"a":%d}`, i) })
-			if err := m.Pause(t.Context(), "q"); err != nil {
+			if err := m.Changes.Pause(t.Context(), "q"); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()

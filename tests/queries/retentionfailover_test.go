@@ -30,7 +30,7 @@ func (s *clusterNode) kept(t *testing.T, e *catalogue.Query) (k kept, err error)
 	if k.view, _, err = view.ReadCopy(s.own.Documents, e.Shard, e.ID); err != nil {
 		return k, err
 	}
-	row, err := s.manager.View(t.Context(), e.Name, nil, nil)
+	row, err := s.manager.Views.View(t.Context(), e.Name, nil, nil)
 	k.latest = string(row)
 	k.results.Bytes, k.copied.Bytes = 0, 0 // each node has its own segments
 	return k, err
@@ -47,7 +47,7 @@ func TestRetentionAfterFailover(t *testing.T) {
 		return err
 	})
 	c.eventually("the query is made", func() error {
-		_, _, _, err := c.any().manager.Create(t.Context(), []byte(
+		_, _, _, err := c.any().manager.Changes.Create(t.Context(), []byte(
 			`{"name":"q","source":{"topic":"numbers","event_time":"t"},"window":{"tumbling":10},"aggregate":{"n":"count()"},"results":{"max_bytes":300}}`))
 		return err
 	})

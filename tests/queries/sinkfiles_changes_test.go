@@ -108,9 +108,9 @@ func TestFilesGiveThePresentRows(t *testing.T) {
 				putRows(t, b, 1, 12, 2, 99)
 				l.wantPresent(t, c.key, "12", "31", "41", "45")
 
-				m.must(m.Pause)
+				m.must(m.Changes.Pause)
 				putRows(t, b, 3, 99, 1, 13)
-				m.must(m.Restart)
+				m.must(m.Changes.Restart)
 				putRows(t, b)
 				putRows(t, b, 1, 14)
 				l.wantPresent(t, c.key, "14", "41", "45")
@@ -182,7 +182,7 @@ func TestOffsetsGrowAfterUnknownRuns(t *testing.T) {
 				m.stop()
 				b, m = restored, l.start(t, restored)
 			} else {
-				m.must(m.Delete)
+				m.must(m.Changes.Delete)
 				m.create(spec)
 			}
 			defer m.stop()
@@ -204,9 +204,9 @@ func TestRestartKeepsColumnsAndFolders(t *testing.T) {
 		m.create(toFiles(`,"table":{"key":"id"}},"filter":"v < 50","select":{"id":"id","g":"g","v":"v","w":"w"}`,
 			`,"every":"1s","partition_by":"g"`))
 		putRows(t, b)
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		putRows(t, b, 1, 99, 2, 2)
-		m.must(m.Restart)
+		m.must(m.Changes.Restart)
 		putRows(t, b)
 		l.want(t, `q/g=7/q-0 {"_op":"upsert","_offset":0,"id":1,"v":0.5,"w":"x"}`,
 			`q/g=1/q-1 {"_op":"upsert","_offset":1,"id":2,"v":2,"w":null}`,
@@ -230,7 +230,7 @@ func TestSweepOfFilesExactlyOnce(t *testing.T) {
 		defer m.stop()
 		m.create(toFiles(changingRows["a renamed key"].members, `,"every":"1s"`))
 		putRows(t, b, 1, 11, 2, 21, 3, 31, 4, 41)
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		putRows(t, b, 1, 99, 2, 99, 3, 99)
 		outcomes := []fakebus.Outcome{fakebus.LostUnknown, fakebus.AppliedUnknown, fakebus.DelayedUnknown, fakebus.Pass}
 		ends := 0
@@ -246,7 +246,7 @@ func TestSweepOfFilesExactlyOnce(t *testing.T) {
 			}
 			return fakebus.Pass
 		})
-		m.must(m.Restart)
+		m.must(m.Changes.Restart)
 		time.Sleep(20 * time.Minute)
 		if deletions := l.wantPresent(t, []string{"k"}, "12", "41"); deletions != 3 || ends == 0 {
 			t.Errorf("three rows were deleted %d times, after %d lost ends of the sweep", deletions, ends)
@@ -270,14 +270,14 @@ func TestWarningsAboutFilesOutlastRestarts(t *testing.T) {
 			querytest.Append(t, b, 0, `{"id":1,"g":"a","w":1}`)
 			putRows(t, b)
 			for range 2 {
-				m.must(m.Restart)
+				m.must(m.Changes.Restart)
 				putRows(t, b)
 				m.wantSinkWarning("q", c.want)
 			}
 			if err := os.RemoveAll(filepath.Join(string(l), "q")); err != nil {
 				t.Fatal(err)
 			}
-			m.must(m.Restart)
+			m.must(m.Changes.Restart)
 			putRows(t, b)
 			m.wantSinkWarning("q", "")
 		})

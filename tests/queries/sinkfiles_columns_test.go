@@ -181,7 +181,7 @@ func TestFoldersWithoutAValue(t *testing.T) {
 			l, b := newLake(t), querytest.Bus(t, []string{`{"id":1,"Country":"DE","v":1}`})
 			m := l.start(t, b)
 			defer m.stop()
-			_, warnings, _, err := m.Create(t.Context(), []byte(toFiles(c.members, `,"every":"1s",`+c.sink)))
+			_, warnings, _, err := m.Changes.Create(t.Context(), []byte(toFiles(c.members, `,"every":"1s",`+c.sink)))
 			if err != nil || len(warnings) != min(1, len(c.created)) || !strings.Contains(strings.Join(warnings, ""), c.created) {
 				t.Errorf("%s gives %q and %v, want %q", c.sink, warnings, err, c.created)
 			}
@@ -220,7 +220,7 @@ func TestCompressedFiles(t *testing.T) {
 			} else if text, err := compression.Method(c.method).Unpack(nil, content, 1<<20, nil); string(text) != plain[c.format] {
 				t.Errorf("%s has %d bytes: %v", name, len(text), err)
 			}
-			m.must(m.Restart)
+			m.must(m.Changes.Restart)
 			m.wantSinkWarning("q", "an earlier run")
 		})
 	}

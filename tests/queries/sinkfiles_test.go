@@ -252,7 +252,7 @@ func TestFileSinkMistakes(t *testing.T) {
 			`"files":"lake","partition_by":"date(day)"`:            `in "select"`,
 		} {
 			spec := `{"name":"q","source":{"topic":"in"},"select":{"day":"day"},"sink":{` + sink + `}}`
-			_, err := m.Validate(t.Context(), []byte(spec))
+			_, err := m.Changes.Validate(t.Context(), []byte(spec))
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s gives %v, want %s", sink, err, want)
 			}
@@ -342,8 +342,8 @@ func TestFilesOfOtherRuns(t *testing.T) {
 		query, warning string
 		again          func(m *managed)
 	}{
-		{"q", "an earlier run", func(m *managed) { m.must(m.Restart) }},
-		{"q", "an earlier run", func(m *managed) { m.must(m.Delete); m.create(spec) }},
+		{"q", "an earlier run", func(m *managed) { m.must(m.Changes.Restart) }},
+		{"q", "an earlier run", func(m *managed) { m.must(m.Changes.Delete); m.create(spec) }},
 		{"r", `1 in all: query "q" wrote there too`, func(m *managed) { m.create(strings.Replace(spec, `"q"`, `"r"`, 1)) }},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -359,7 +359,7 @@ func TestFilesOfOtherRuns(t *testing.T) {
 			l.want(t, `p/q-0 {"n":0}`, `p/`+c.query+`-0 {"n":0}`)
 			m.wantSinkWarning(c.query, c.warning)
 			if c.query != "q" {
-				m.must(m.Delete)
+				m.must(m.Changes.Delete)
 			}
 			if err := os.Remove(filepath.Join(string(l), old[0])); err != nil {
 				t.Fatal(err)

@@ -155,9 +155,9 @@ func TestSinkKeepsKeysOfATable(t *testing.T) {
 			s.start(t)
 			s.wantWritten(first, headedRecord(b, ""), second)
 
-			s.must(s.Pause)
+			s.must(s.Changes.Pause)
 			s.put("in", string(a), "")
-			s.must(s.Restart) // the new run never has the row, so only the sweep can delete it
+			s.must(s.Changes.Restart) // the new run never has the row, so only the sweep can delete it
 			s.wantWritten(first, headedRecord(b, ""), second, headedRecord(a, ""))
 		})
 	}
@@ -175,7 +175,7 @@ func TestSinkCannotKeep(t *testing.T) {
 	withKeys(t, "refusals", func(t *testing.T, s *keyScene) {
 		s.create(named("first", `"source":{"topic":"in"}`))
 		refuses := func(members, want string) {
-			_, _, _, err := s.Create(t.Context(), []byte(named("q", members)))
+			_, _, _, err := s.Changes.Create(t.Context(), []byte(named("q", members)))
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %v, want %s", members, err, want)
 			}

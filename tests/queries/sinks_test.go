@@ -50,7 +50,7 @@ func TestSinksOfAGroupedQuery(t *testing.T) {
 		if got, err := json.Marshal(s.Sinks); string(got) != want {
 			t.Errorf("sinks %s, %v", got, err)
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		if names := b.TopicNames(); !slices.Equal(names, []string{"dead", "in", "late", "out"}) {
 			t.Errorf("topics: %v", names)
 		}
@@ -88,7 +88,7 @@ func TestSinkGone(t *testing.T) {
 				m.stop()
 				m = sinkManager(t, b, b.Sinks(), owner)
 			}
-			m.must(m.Restart)
+			m.must(m.Changes.Restart)
 			synctest.Wait()
 			if n := len(querytest.Records(t, b, "out", 0)); n != 2 {
 				t.Errorf("%d records after a restart", n)

@@ -42,7 +42,9 @@ func sinkSchemas(t *testing.T) (*fakebus.Bus, *formatstest.Registry, plan.Names)
 }
 
 // generatedSchema returns the schema that is generated for a query's sink, without white space.
-func generatedSchema(t *testing.T, names plan.Names, registry *formatstest.Registry, spec string) (string, spec.Problems) {
+func generatedSchema(
+	t *testing.T, names plan.Names, registry *formatstest.Registry, spec string,
+) (string, spec.Problems) {
 	t.Helper()
 	plan, _, problems := names.Compile(t.Context(), []byte(spec))
 	if len(problems) > 0 {
@@ -198,7 +200,7 @@ func TestSinkSchemaManaged(t *testing.T) {
 		options := func(c *manage.ManagerConfig) { c.Formats, c.Sinks = formats.New(registry), sinks }
 		m := startManager(t, b, "one", options)
 		spec := `{"name":"q","source":{"topic":"in"},"select":{"the key":"string(k)","w":"int(w)"},"sink":{"topic":"out","format":"protobuf","key":"[\"the key\"]"}}`
-		if _, err := m.Validate(t.Context(), []byte(spec)); err != nil {
+		if _, err := m.Changes.Validate(t.Context(), []byte(spec)); err != nil {
 			t.Fatal(err)
 		}
 		if versions, _ := registry.Every("out-value"); len(versions) != 0 {
@@ -206,7 +208,7 @@ func TestSinkSchemaManaged(t *testing.T) {
 		}
 		m.create(spec)
 		m.create(spec)
-		if _, _, _, err := m.Create(t.Context(), []byte(strings.Replace(spec, `"w":`, `"v":`, 1))); fault.KindOf(err) != fault.Conflict {
+		if _, _, _, err := m.Changes.Create(t.Context(), []byte(strings.Replace(spec, `"w":`, `"v":`, 1))); fault.KindOf(err) != fault.Conflict {
 			t.Errorf("another spec of the same name: %v", err)
 		}
 		if versions, _ := registry.Every("out-value"); len(versions) != 1 {

@@ -50,7 +50,7 @@ func TestKVSinkOfAQuery(t *testing.T) {
 			*s.Sinks[0].LastSkip != (sink.Skip{Offset: 5, Reason: "the value is too large"}) || s.Sinks[0].Error != "" || s.State != stateRunning {
 			t.Errorf("status %+v", s)
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		if left := append(b.Stored(fakebus.SpaceShard, "sink/"), b.Stored(fakebus.DataShard, "")...); len(left) != 0 {
 			t.Errorf("documents are left: %v", left)
 		}
@@ -79,13 +79,13 @@ func TestKVSinkWaitsForRoom(t *testing.T) {
 		if s = m.status("q"); s.Sinks[0].Written != 1 || s.Sinks[0].Error != "" || b.Namespace("ns")["a"] != firstOne {
 			t.Errorf("with room: %+v, %v", s, b.Namespace("ns"))
 		}
-		m.must(m.Pause)
+		m.must(m.Changes.Pause)
 		querytest.Append(t, b, 0, `{"t":25,"k":"a"}`)
 		synctest.Wait()
 		if got := b.Namespace("ns")["a"]; got != firstOne {
 			t.Errorf("while it is paused: %s", got)
 		}
-		m.must(m.Resume)
+		m.must(m.Changes.Resume)
 		if got := b.Namespace("ns")["a"]; !strings.Contains(got, `"window_start":10`) {
 			t.Errorf("after it: %s", got)
 		}
@@ -114,7 +114,7 @@ func TestKVSinkIsStopped(t *testing.T) {
 		if s := m.status("q"); len(s.Sinks) != 1 || s.Sinks[0].Written != 0 {
 			t.Fatalf("status %+v", s)
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		m.stop()
 		b.Interfere(nil)
 		rows := 0

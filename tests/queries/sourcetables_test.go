@@ -119,7 +119,7 @@ func TestTypesOfASource(t *testing.T) {
 			for _, from := range []string{followed, `"with":{"w":{` + followed + `}},` + fromW, fromW} {
 				s.create(named("q", from+","+c.rest))
 				s.wantTable("q", c.want)
-				s.check(s.Delete(t.Context(), "q"))
+				s.check(s.Changes.Delete(t.Context(), "q"))
 			}
 		}
 		s.create(named("q", followed+`,"select":{"x":"grid[0][1] ?? note"}`))
@@ -132,7 +132,7 @@ func TestTypesOfASource(t *testing.T) {
 			`"source":{"topic":"shop.t","envelope":"debezium"}`: `leave "envelope" out`,
 			`"source":{"topic":"shop.t","format":"avro"}`:       `leave "format" out`,
 		} {
-			if _, err := s.Validate(t.Context(), []byte(named("x", rest))); err == nil || !strings.Contains(err.Error(), want) {
+			if _, err := s.Changes.Validate(t.Context(), []byte(named("x", rest))); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %v, want %s", rest, err, want)
 			}
 		}
@@ -192,7 +192,7 @@ func TestComparisonOfMismatchedSourceTypes(t *testing.T) {
 			where("code != 'USA' and at == day"): "",
 		} {
 			text := named("q", rest+`,"aggregate":{"n":"count()"}`)
-			warnings, err := s.Validate(t.Context(), []byte(text))
+			warnings, err := s.Changes.Validate(t.Context(), []byte(text))
 			s.check(err)
 			got := strings.Join(warnings, "\n")
 			if !strings.Contains(got, warning) || warning == "" && got != "" || len(warnings) > 1 {
@@ -201,7 +201,7 @@ func TestComparisonOfMismatchedSourceTypes(t *testing.T) {
 			if warning == "" {
 				s.create(text)
 				s.wantTable("q", `{"n":1}`)
-				s.check(s.Delete(t.Context(), "q"))
+				s.check(s.Changes.Delete(t.Context(), "q"))
 			}
 		}
 	})
@@ -244,7 +244,7 @@ func TestStreamOverAChangedTable(t *testing.T) {
 		s.describe([]string{"id", "n"}, idColumn, store.Column{Name: "n", Type: store.Int})
 		s.stop()
 		s.managed = startManager(t, s.bus, "two")
-		s.check(s.send(s.Edit, named("log", stream+`,"select":{"n":"n"}`)))
+		s.check(s.send(s.Changes.Edit, named("log", stream+`,"select":{"n":"n"}`)))
 		s.commit(`[1,7]={"id":1,"n":7}`, `1=`)
 		s.wantWarnings("all")
 		s.wantWarnings("log")
@@ -255,7 +255,7 @@ func TestStreamOverAChangedTable(t *testing.T) {
 		if got := s.typeOf("all"); !strings.Contains(got, `"name":"n"`) {
 			t.Errorf("a sink gets the type %s", got)
 		}
-		s.check(s.send(s.Rebuild, named("old", stream+`,"select":{"n":"n"}`)))
+		s.check(s.send(s.Changes.Rebuild, named("old", stream+`,"select":{"n":"n"}`)))
 		s.wantWarnings("old")
 	})
 }

@@ -26,7 +26,7 @@ func TestOpenWindowsOfSpilledState(t *testing.T) {
 				settle()
 				appendKeys(t, b, keys-100, keys)
 				settle()
-				open, err := m.OpenWindows(t.Context(), "q", 2*keys)
+				open, err := m.Previews.OpenWindows(t.Context(), "q", 2*keys)
 				twice := 0
 				for _, row := range open.Rows {
 					twice += strings.Count(string(row), `"n":2`)
@@ -68,7 +68,7 @@ func TestSpilledChangesAfterAnEdit(t *testing.T) {
 				t.Fatal(err)
 			}
 			settle()
-			got, err := fetchtest.Results(m, "q", keys, keys)
+			got, err := fetchtest.Results(m.Logs, "q", keys, keys)
 			edited := map[string]bool{}
 			for _, row := range got.Rows {
 				if strings.Contains(string(row), `"n":7`) {

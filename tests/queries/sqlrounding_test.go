@@ -39,7 +39,7 @@ func checkRoundedNumber(t *testing.T, long string) {
 		s.stop() // the next node finds a view like one of release 0.5, whose number is not new
 		s.managed = startManager(t, s.bus, "two", func(c *manage.ManagerConfig) { c.Sinks = s.bus.Sinks() })
 		wantWarnings("q", rounds)
-		s.check(s.send(s.Rebuild, text))
+		s.check(s.send(s.Changes.Rebuild, text))
 		wantWarnings("q")
 		s.wantTable("q", `{"v":`+long+`}`)
 	})

@@ -76,7 +76,7 @@ func (s *sourceScene) wantError(err error, part string) {
 
 // declare stores a table or a view as CREATE does, but does not wait for rebuilds.
 func (s *sourceScene) declare(d sqltable.Definition, replace bool) error {
-	_, err := s.Redefine(s.t.Context(), change.Redefinition{
+	_, err := s.Changes.Redefine(s.t.Context(), change.Redefinition{
 		Name: d.Name, Replace: replace, Lenient: true,
 		Declare: func(*sqltable.Definition) (*sqltable.Definition, error) { return &d, nil },
 	})
@@ -100,11 +100,11 @@ func TestSQLKeepsItsTables(t *testing.T) {
 		s.managed = startManager(t, s.bus, "two")
 		for range 2 {
 			s.wantTable("q", `{"k":"a","top":20,"n":3}`)
-			dead, err := fetchtest.DeadLetters(s, "q", 0, 10)
+			dead, err := fetchtest.DeadLetters(s.Logs, "q", 0, 10)
 			s.wantError(fmt.Errorf("%s %v", dead.Rows, err), "20.5 is not a value of type bigint")
-			s.must(s.Restart)
+			s.must(s.Changes.Restart)
 		}
-		s.check(s.send(s.Rebuild, text))
+		s.check(s.send(s.Changes.Rebuild, text))
 		s.wantTable("q", `{"k":"a","top":20.5,"n":4}`)
 	})
 }
@@ -123,7 +123,7 @@ func TestDeclaredTable(t *testing.T) {
 		}
 		s.check(s.declare(d, false))
 		s.wantError(s.declare(d, false), "42P07")
-		_, err := s.Validate(t.Context(), []byte(sqlSpec("q", "SELECT netprice FROM prices")))
+		_, err := s.Changes.Validate(t.Context(), []byte(sqlSpec("q", "SELECT netprice FROM prices")))
 		s.check(err)
 		s.produce("prices", `{"at":0,"netPrice":1}`, `{"at":"1970-01-01 01:00+01","netPrice":2}`, `{"at":1000,"netPrice":4}`)
 		s.create(sqlSpec("q", "SELECT at, netprice FROM prices", `"sink":{"topic":"out","key":"at"}`))
@@ -132,13 +132,13 @@ func TestDeclaredTable(t *testing.T) {
 		s.check(s.bus.AppendBlock("prices", 0, deletion))
 		s.wantTable("q", `{"at":"1970-01-01T00:00:00.000000Z","netprice":2}`)
 
-		s.wantError(s.Undeclare(t.Context(), "prices"), "2BP01")
-		s.must(s.Delete)
+		s.wantError(s.SQL.Undeclare(t.Context(), "prices"), "2BP01")
+		s.must(s.Changes.Delete)
 		d.Name = "orders"
 		s.check(s.declare(d, false))
-		s.check(s.Undeclare(t.Context(), "prices"))
-		s.check(s.Undeclare(t.Context(), "orders"))
-		if got := s.TableNames(t.Context()); !slices.Equal(got, []string{"in", "orders", "out"}) {
+		s.check(s.SQL.Undeclare(t.Context(), "prices"))
+		s.check(s.SQL.Undeclare(t.Context(), "orders"))
+		if got := s.Tables.TableNames(t.Context()); !slices.Equal(got, []string{"in", "orders", "out"}) {
 			t.Errorf("the tables are %v", got)
 		}
 	})
@@ -172,7 +172,7 @@ func TestKindsOfTables(t *testing.T) {
 				t.Errorf("%s with %s gives %s, want %s", c.from, c.members, got, c.want)
 			}
 			s.wantWarnings("q")
-			s.must(s.Delete)
+			s.must(s.Changes.Delete)
 		}
 	}, func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 }
@@ -191,7 +191,7 @@ func TestSQLFollowsAMigration(t *testing.T) {
 		s.wantColumns("q", "half integer, f double precision")
 		s.wantTable("q", `{"half":3,"f":"NaN"}`)
 		s.wantTable("r", `{"half":3.5}`)
-		wantFault(t, s.send(s.Rebuild, sqlSpec("w", "SELECT id, v, f::text FROM shop.t")), codeHasReaders, nil, "42883")
+		wantFault(t, s.send(s.Changes.Rebuild, sqlSpec("w", "SELECT id, v, f::text FROM shop.t")), codeHasReaders, nil, "42883")
 
 		v.Declared = "bigint"
 		s.describe(idKey, idColumn, v, store.Column{Name: "f", Type: store.Float, Declared: "real"})
@@ -210,7 +210,7 @@ func TestEditOfSQLWithWindows(t *testing.T) {
 		const row = `{"k":"a","until":"1970-01-01T00:00:10.000000Z","v":%d}`
 		s.create(windows("max(v)", "v > 1"))
 		settle()
-		open, err := s.OpenWindows(t.Context(), "q", 10)
+		open, err := s.Previews.OpenWindows(t.Context(), "q", 10)
 		s.check(err)
 		querytest.WantRows(t, "the open windows", open.Rows, fmt.Sprintf(row, 20))
 		const outline = "&{[{k text group} {until timestamp with time zone window_end} {v bigint max}] [orders] [] fixed true}"
@@ -218,16 +218,16 @@ func TestEditOfSQLWithWindows(t *testing.T) {
 			t.Errorf("the status has %s", got)
 		}
 		for _, other := range []string{windows("min(v)", "v > 1"), windows("max(id)", "v > 1"), windows("max(v + 1)", "v > 1")} {
-			wantFault(t, s.send(s.Edit, other), codeIncompatible, nil, "/sql")
+			wantFault(t, s.send(s.Changes.Edit, other), codeIncompatible, nil, "/sql")
 		}
-		s.check(s.send(s.Edit, windows("2 * max(v)", "v < 50")))
+		s.check(s.send(s.Changes.Edit, windows("2 * max(v)", "v < 50")))
 		s.produce("orders", `{"k":"a","v":2,"t":10500}`, `{"k":"a","v":99,"t":1}`, `{"k":"a","v":30,"t":1}`, `{"v":2,"t":12000}`)
 		s.wantRows("q", fmt.Sprintf(row, 60))
 
 		const joined = "SELECT count(*) AS n FROM orders a JOIN orders b USING (id) WHERE a.v > "
 		s.create(sqlSpec("j", joined+"1"))
-		s.check(s.send(s.Edit, sqlSpec("j", strings.ToLower(joined)+"1 -- the same", `"tables":{"orders":{"idle_timeout":"1s"}}`)))
-		wantFault(t, s.send(s.Edit, sqlSpec("j", joined+"2")), codeIncompatible, nil, "/sql")
+		s.check(s.send(s.Changes.Edit, sqlSpec("j", strings.ToLower(joined)+"1 -- the same", `"tables":{"orders":{"idle_timeout":"1s"}}`)))
+		wantFault(t, s.send(s.Changes.Edit, sqlSpec("j", joined+"2")), codeIncompatible, nil, "/sql")
 		s.wantTable("j", `{"n":2}`)
 	})
 }
@@ -242,7 +242,7 @@ func TestEditOfSQLWithTheSameExplanation(t *testing.T) {
 		} {
 			name := fmt.Sprint("q", i)
 			s.create(sqlSpec(name, fmt.Sprintf(c.text, c.before)))
-			wantFault(t, s.send(s.Edit, sqlSpec(name, fmt.Sprintf(c.text, c.after))), codeIncompatible, nil, "/sql")
+			wantFault(t, s.send(s.Changes.Edit, sqlSpec(name, fmt.Sprintf(c.text, c.after))), codeIncompatible, nil, "/sql")
 		}
 	})
 }
@@ -265,11 +265,11 @@ func TestProblemsOfSQL(t *testing.T) {
 			{named("q", `"with":{"w":{"sql":"SELECT 1"}},`+fromW), "/with/w/sql", "WITH w AS"},
 			{named("q", `"sql":[]`), "/sql", "has to be a string"},
 		} {
-			_, err := s.Validate(t.Context(), []byte(c.spec))
+			_, err := s.Changes.Validate(t.Context(), []byte(c.spec))
 			wantFault(t, err, spec.CodeInvalid, c.pointer, c.text)
 		}
 		const line = ` "'\u00e9\"', nope FROM orders"]}`
-		_, err := s.Validate(t.Context(), []byte(`{"name":"q","sql":["SELECT\n1,",`+"\n"+line))
+		_, err := s.Changes.Validate(t.Context(), []byte(`{"name":"q","sql":["SELECT\n1,",`+"\n"+line))
 		p := fault.As(err).Detail["problems"].([]spec.Problem)[0]
 		if p.Line != 2 || p.Column != strings.Index(line, "nope")+1 || p.SQL.Line != 3 || p.SQL.Column != 7 || p.SQL.State != "42703" {
 			t.Errorf("the problem is %+v, %+v", p, p.SQL)
@@ -289,10 +289,10 @@ func TestAccessToTables(t *testing.T) {
 			return nil
 		})
 		for _, from := range []string{"orders", "ordres", "topic.orders", "inner_view", "inner_query", "kv.secret", "inside"} {
-			_, _, _, err := s.Create(ctx, []byte(sqlSpec("q", "TABLE "+from, `"tables":{"inside":{"topic":"orders"}}`)))
+			_, _, _, err := s.Changes.Create(ctx, []byte(sqlSpec("q", "TABLE "+from, `"tables":{"inside":{"topic":"orders"}}`)))
 			wantFault(t, err, "forbidden", "/sql")
 		}
-		if got := s.TableNames(ctx); !slices.Equal(got, []string{"in", "inner_view"}) {
+		if got := s.Tables.TableNames(ctx); !slices.Equal(got, []string{"in", "inner_view"}) {
 			t.Errorf("the tables are %v", got)
 		}
 		got := authz.TouchedBySpec([]byte(sqlSpec("q", "TABLE s", `"with":{"s":{"source":{"topic":"a"}}},"sink":{"topic":"b"}`)), connectors.SinkKinds())
@@ -319,7 +319,7 @@ func TestEventTimesOfResults(t *testing.T) {
 			s.create(sqlSpec("q", "SELECT max(v) AS v FROM tumble("+from+", at, '2s') GROUP BY window_start",
 				`"with":{"s":{"source":{"topic":"orders","event_time":"t"},"select":{"at":"t","v":"v"}}}`))
 			s.wantRows("q", `{"v":20}`)
-			s.must(s.Delete)
+			s.must(s.Changes.Delete)
 		}
 	})
 }

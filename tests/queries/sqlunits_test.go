@@ -59,14 +59,14 @@ func TestViewOf05KeepsItsPlanUntilItIsRebuilt(t *testing.T) {
 		s.wantWarnings("w", outdatedPlan, "never close")
 		s.wantWarnings("c")
 		s.wantTable("w", `{"window_start":945960000,"n":2}`)
-		if diagnostics := monitor.Messages(s.Caveats("w")); len(diagnostics) != 1 || !strings.Contains(diagnostics[0], outdatedPlan) {
+		if diagnostics := monitor.Messages(s.Snapshots.Caveats("w")); len(diagnostics) != 1 || !strings.Contains(diagnostics[0], outdatedPlan) {
 			t.Errorf("readers are told %q", diagnostics)
 		}
 
 		// Neither an edit nor another node changes the plan.
 		old := s.stored("w")
 		edited := strings.Replace(string(old.Spec), "select", "SELECT", 1)
-		s.check(s.send(s.Edit, edited))
+		s.check(s.send(s.Changes.Edit, edited))
 		s.stop()
 		s.managed = startManager(t, s.bus, "two", func(c *manage.ManagerConfig) { c.Sinks = s.bus.Sinks() })
 		s.produce("t", `{"ts":946000930}`)
@@ -76,7 +76,7 @@ func TestViewOf05KeepsItsPlanUntilItIsRebuilt(t *testing.T) {
 			t.Errorf("version %s of planner %d has read %+v", now.ID, now.SQL.Planner, s.status("w").Rows)
 		}
 
-		s.check(s.send(s.Rebuild, edited))
+		s.check(s.send(s.Changes.Rebuild, edited))
 		s.wantWarnings("w")
 		s.wantTable("w", `{"window_start":946000860,"n":1}`) // the latest window that has closed
 	})
@@ -116,10 +116,10 @@ func TestReadersOf05KnowTheUnitsOfTheirWriters(t *testing.T) {
 			name := "over_" + from
 			s.wantWarnings(from)
 			s.wantWarnings(name, outdatedPlan, "never close")
-			if diagnostics := monitor.Messages(s.Caveats(name)); len(diagnostics) != 1 || !strings.Contains(diagnostics[0], outdatedPlan) {
+			if diagnostics := monitor.Messages(s.Snapshots.Caveats(name)); len(diagnostics) != 1 || !strings.Contains(diagnostics[0], outdatedPlan) {
 				t.Errorf("readers of %s are told %q", name, diagnostics)
 			}
-			s.check(s.send(s.Rebuild, windows(from)))
+			s.check(s.send(s.Changes.Rebuild, windows(from)))
 			s.wantWarnings(name)
 			s.wantTable(name, `{"window_start":946000800,"n":1}`)
 		}

@@ -116,7 +116,7 @@ func (s *staleScene) wantFresh(names ...string) {
 	s.Helper()
 	for _, m := range s.nodes {
 		for _, name := range names {
-			if inStatus, inView := m.status(name).Stale, m.Stale(name); inStatus != nil || inView != nil {
+			if inStatus, inView := m.status(name).Stale, m.Status.Stale(name); inStatus != nil || inView != nil {
 				s.Errorf("%s is stale: %+v, and in its view %+v", name, inStatus, inView)
 			}
 		}
@@ -132,7 +132,7 @@ func (s *staleScene) wantStale(name, reason string, age time.Duration, text stri
 			got.AsOfMs != time.Now().Add(-age).UnixMilli() || !strings.Contains(got.Message+"; "+got.Advice, text) {
 			s.Fatalf("%s has %+v, want %s for %v, with %q", name, got, reason, age, text)
 		}
-		if inView := m.Stale(name); inView == nil || *inView != *got {
+		if inView := m.Status.Stale(name); inView == nil || *inView != *got {
 			s.Errorf("the view of %s has %+v, and its status %+v", name, inView, got)
 		}
 	}
@@ -174,7 +174,7 @@ func TestStaleResults(t *testing.T) {
 		{"table_copying", "is being copied: it was rewritten", true, leaves(store.Copying, "it was rewritten")},
 		{"table_stopped", "has stopped: it has no key", true, leaves(store.Stopped, "it has no key")},
 		{"query_paused", "POST /queries/q/resume", false, func(s *staleScene) {
-			s.check(s.nodes[0].Pause(s.Context(), "q"))
+			s.check(s.nodes[0].Changes.Pause(s.Context(), "q"))
 			s.follow(2 * time.Minute) // the result stays right until the table changes
 			s.insert(2)
 			s.follow(time.Minute)
@@ -194,7 +194,7 @@ func TestStaleResults(t *testing.T) {
 				}
 				s.becomes(source.Following, "")
 				s.describe(store.Following, "")
-				s.check(s.nodes[0].Resume(t.Context(), "q"))
+				s.check(s.nodes[0].Changes.Resume(t.Context(), "q"))
 				s.follow(time.Minute)
 				s.wantFresh("q", "reader")
 			})
@@ -214,7 +214,7 @@ func TestAgesOfResults(t *testing.T) {
 			s.wantStale("q", "source_failing", 2*time.Second, "no login")
 		},
 		"a change counts from its commit": func(s *staleScene) {
-			s.check(s.nodes[0].Pause(s.Context(), "q"))
+			s.check(s.nodes[0].Changes.Pause(s.Context(), "q"))
 			committed := time.Now().Add(databaseAhead).UTC().Format(time.RFC3339Nano)
 			time.Sleep(3 * time.Minute)
 			s.orders.Put(log.Headers(nil).Append([]byte(store.HeaderTime), []byte(committed)), []byte("2"), []byte(`{"id":2}`))
@@ -222,7 +222,7 @@ func TestAgesOfResults(t *testing.T) {
 			s.wantStale("q", "query_paused", 3*time.Minute, "paused")
 		},
 		"a paused reader": func(s *staleScene) {
-			s.check(s.nodes[0].Pause(s.Context(), "reader"))
+			s.check(s.nodes[0].Changes.Pause(s.Context(), "reader"))
 			synctest.Wait()
 			s.insert(2)
 			s.follow(time.Minute)
@@ -253,7 +253,7 @@ func TestAgesOfResults(t *testing.T) {
 			s.nodes[0].create(`{"name":"ended","source":{"topic":"shop.orders","table":true,"until":"end"}}`)
 			s.check(s.bus.CreateTopic("plain", 1))
 			s.nodes[0].create(`{"name":"plain","source":{"topic":"plain"}}`)
-			s.check(s.nodes[0].Pause(s.Context(), "plain"))
+			s.check(s.nodes[0].Changes.Pause(s.Context(), "plain"))
 			s.follow(time.Minute)
 			s.insert(2)
 			s.follow(time.Minute)

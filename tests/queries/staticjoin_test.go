@@ -81,7 +81,7 @@ func TestStaticJoinWarnsOfAnEmptyTopic(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, []string{`{"k":1,"t":1}`}), "one")
 		defer m.stop()
 		m.fill("file")
-		warnings, err := m.Validate(t.Context(), []byte(named("q", fileJoin("", ""))))
+		warnings, err := m.Changes.Validate(t.Context(), []byte(named("q", fileJoin("", ""))))
 		if err != nil || len(warnings) != 1 {
 			t.Fatalf("got %q, %v", warnings, err)
 		}

@@ -118,7 +118,7 @@ func TestPairsOfRelease06(t *testing.T) {
 		text := named("q", pairedCounts+emitChanges)
 		m.createAs06(text)
 		m.wantResults(`{"n":1}`)
-		m.must(m.Restart)
+		m.must(m.Changes.Restart)
 		m.wantResults(`{"n":1}`)
 		wantJoins(t, m, `null`)
 		if _, err := m.rebuild(text); err != nil {
@@ -139,7 +139,7 @@ func TestOpenWindowsAfterPairs(t *testing.T) {
 		defer m.stop()
 		m.create(named("q", strings.Replace(pairedCounts, `"on"`, `"type":"left","on"`, 1)+emitChanges))
 		m.wantResults(`{"n":1}`)
-		if open, err := m.OpenWindows(t.Context(), "q", 10); err != nil || fmt.Sprintf("%s", open.Rows) != `[{"n":2}]` {
+		if open, err := m.Previews.OpenWindows(t.Context(), "q", 10); err != nil || fmt.Sprintf("%s", open.Rows) != `[{"n":2}]` {
 			t.Errorf("open rows = %s, %v", open.Rows, err)
 		}
 	})

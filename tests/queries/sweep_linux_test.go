@@ -70,13 +70,15 @@ func TestTableEqualsTheView(t *testing.T) {
 }
 
 // testConstraints has the cases in which the definition of a table matters.
-func testConstraints(t *testing.T, database *testenv.Postgres, start func(t *testing.T, address, columns string) (*swept, string)) {
+func testConstraints(
+	t *testing.T, database *testenv.Postgres, start func(t *testing.T, address, columns string) (*swept, string),
+) {
 	t.Run("a stale row has a unique value", func(t *testing.T) {
 		s, _ := start(t, database.Address, "id bigint primary key, v bigint unique")
 		runSweepCase(s, func(s *swept) int {
-			s.call(s.Pause)
+			s.call(s.Changes.Pause)
 			s.put(1, 100, 7, 10)
-			s.call(s.Restart)
+			s.call(s.Changes.Restart)
 			return 6
 		})
 		// A pump of the old run that is still open finds that it has nothing to write.
@@ -110,11 +112,11 @@ func testConstraints(t *testing.T, database *testenv.Postgres, start func(t *tes
 		database.Query(t, "create table lines (id bigint references "+table+"); insert into lines values (2)")
 		s.send(true, below(15), `"id"`)
 		s.wantView(1, `{"id":2,"v":20}`)
-		if dead, err := fetchtest.DeadLetters(s, "q", 0, 10); err != nil || len(dead.Rows) != 1 || !strings.Contains(string(dead.Rows[0]), "foreign key") {
+		if dead, err := fetchtest.DeadLetters(s.Logs, "q", 0, 10); err != nil || len(dead.Rows) != 1 || !strings.Contains(string(dead.Rows[0]), "foreign key") {
 			t.Errorf("the dead letters are %s, %v", dead.Rows, err)
 		}
 		database.Query(t, "delete from lines")
-		s.call(s.Restart)
+		s.call(s.Changes.Restart)
 		s.wantView(1)
 	})
 	t.Run("a user who may not create tables or delete rows", func(t *testing.T) {
@@ -126,7 +128,7 @@ func testConstraints(t *testing.T, database *testenv.Postgres, start func(t *tes
 		database.Query(t, "revoke delete on "+table+" from writer")
 		s.send(true, below(25), `"id"`)
 		s.wantView(2, foreignRow, `{"id":3,"v":30}`)
-		if status, err := s.Get(s.t.Context(), "q"); err != nil || status.Sinks[0].Skipped != 1 {
+		if status, err := s.Status.Get(s.t.Context(), "q"); err != nil || status.Sinks[0].Skipped != 1 {
 			t.Errorf("the status is %+v, %v", status, err)
 		}
 	})

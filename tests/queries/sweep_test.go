@@ -72,7 +72,9 @@ type swept struct {
 	owners int
 }
 
-func startSwept(t *testing.T, to keyedTarget, await func(string, func() bool), option func(*manage.ManagerConfig)) *swept {
+func startSwept(
+	t *testing.T, to keyedTarget, await func(string, func() bool), option func(*manage.ManagerConfig),
+) *swept {
 	s := &swept{managed: &managed{t: t}, to: to, await: await, option: option}
 	s.start(querytest.Bus(t, nil, nil))
 	t.Cleanup(func() { s.stop() })
@@ -129,9 +131,9 @@ func (s *swept) call(calls ...func(context.Context, string) error) {
 // send calls Create or Rebuild with the fields of a query and the key of its sink.
 func (s *swept) send(rebuild bool, members, key string) {
 	s.t.Helper()
-	call := s.Create
+	call := s.Changes.Create
 	if rebuild {
-		call = s.Rebuild
+		call = s.Changes.Rebuild
 	}
 	_, _, _, err := call(s.t.Context(), []byte(`{"name":"q",`+members+`,"sink":`+s.to.sink(key)+`}`))
 	s.must(err)
@@ -155,7 +157,7 @@ func (s *swept) quiet() {
 	s.await("the query is quiet", func() bool {
 		q, err := s.catalogue.Find("q")
 		s.must(err)
-		st, err := s.Get(s.t.Context(), "q")
+		st, err := s.Status.Get(s.t.Context(), "q")
 		return err == nil && len(q.Unswept()) == 0 && st.Rebuild == nil && len(st.Partitions) > 0 &&
 			!slices.ContainsFunc(st.Partitions, func(p status.PartitionStatus) bool { return p.Lag > 0 }) &&
 			len(st.Sinks) == 1 && st.Sinks[0].Lag == 0
@@ -166,7 +168,7 @@ func (s *swept) quiet() {
 func (s *swept) wantView(rows int, others ...string) {
 	s.t.Helper()
 	s.quiet()
-	page, err := s.ViewInOrder(s.t.Context(), "q", view.Order{Limit: view.MaxRows})
+	page, err := s.Views.ViewInOrder(s.t.Context(), "q", view.Order{Limit: view.MaxRows})
 	s.must(err)
 	if len(page.Rows) != rows {
 		s.t.Fatalf("the view has %s, want %d rows", page.Rows, rows)
@@ -193,15 +195,15 @@ func (s *swept) want(rows ...string) {
 // number of rows that the view has in the end.
 var sweepCases = map[string]func(s *swept) int{
 	"restart after a deletion during a pause": func(s *swept) int {
-		s.call(s.Pause)
+		s.call(s.Changes.Pause)
 		s.put(1, 100, 2, 100, 3, 31)
-		s.call(s.Restart)
+		s.call(s.Changes.Restart)
 		return 4
 	},
 	"restart with an empty view": func(s *swept) int {
-		s.call(s.Pause)
+		s.call(s.Changes.Pause)
 		s.put(1, 100, 2, 100, 3, 100, 4, 100, 5, 100, 6, 100)
-		s.call(s.Restart)
+		s.call(s.Changes.Restart)
 		return 0
 	},
 	"rebuild": func(s *swept) int {
@@ -217,12 +219,12 @@ var sweepCases = map[string]func(s *swept) int{
 		return 3
 	},
 	"restarts and rebuilds before any sweep": func(s *swept) int {
-		s.call(s.Pause)
+		s.call(s.Changes.Pause)
 		s.put(1, 100)
 		s.stop()
-		s.call(s.Restart, s.Restart)
+		s.call(s.Changes.Restart, s.Changes.Restart)
 		s.send(true, below(55), `"id"`)
-		s.call(s.Restart)
+		s.call(s.Changes.Restart)
 		s.start(s.bus)
 		s.send(true, below(45), `"id"`)
 		return 3
@@ -243,7 +245,7 @@ var sweepCases = map[string]func(s *swept) int{
 		s.put(1, 100, 2, 21, 7, 70)
 		s.wantView(6, foreignRow)
 		s.put(8, 80)
-		s.call(s.Restart)
+		s.call(s.Changes.Restart)
 		s.wantView(7, foreignRow)
 		s.stop()
 		s.start(restored)
@@ -258,7 +260,7 @@ var sweepCases = map[string]func(s *swept) int{
 		s.wantView(7, foreignRow)
 		s.stop()
 		idle := manage.NewManager(manage.ManagerConfig{Topics: restored, Docs: restored, SinkKinds: connectors.SinkKinds(), Spaces: &fakebus.Spaces{}, Clock: querytest.BubbleClock{}})
-		s.must(idle.Restart(s.t.Context(), "q"))
+		s.must(idle.Changes.Restart(s.t.Context(), "q"))
 		s.start(restored)
 		return 6
 	},
@@ -316,7 +318,7 @@ func TestSweepSurvives(t *testing.T) {
 			})
 			s.put(1, 100, 2, 21, 7, 70)
 			synctest.Wait()
-			s.call(s.Pause)
+			s.call(s.Changes.Pause)
 			s.put(7, 100, 2, 22)
 			s.bus.Interfere(func(_ int, t bus.Txn) fakebus.Outcome {
 				if t.Shard == bus.MetaShard && t.Frees { // the old run is not cleaned up yet
@@ -325,7 +327,7 @@ func TestSweepSurvives(t *testing.T) {
 				return fakebus.Pass
 			})
 			defer s.bus.Interfere(nil)
-			s.call(s.Restart)
+			s.call(s.Changes.Restart)
 			s.await("the new run has begun", func() bool { return slices.Contains(s.to.rows(s), `{"id":2,"v":22}`) })
 			for _, t := range late {
 				if _, err := s.bus.Transact(s.t.Context(), t); !bus.IsFenced(err) {
@@ -335,9 +337,9 @@ func TestSweepSurvives(t *testing.T) {
 			return 5
 		},
 		"failures": func(s *swept) int {
-			s.call(s.Pause)
+			s.call(s.Changes.Pause)
 			s.put(1, 100, 2, 100)
-			s.call(s.Restart)
+			s.call(s.Changes.Restart)
 			outcomes := []fakebus.Outcome{fakebus.LostUnknown, fakebus.Pass, fakebus.AppliedUnknown, fakebus.Pass, fakebus.DelayedUnknown}
 			s.bus.Interfere(func(call int, _ bus.Txn) fakebus.Outcome {
 				if call > 40 {
@@ -365,10 +367,10 @@ func TestSweepSurvives(t *testing.T) {
 			return 4
 		},
 		"a restart during a move": func(s *swept) int {
-			s.call(s.Pause)
+			s.call(s.Changes.Pause)
 			s.put(1, 100)
 			s.stop()
-			s.move(s.bus, func() { s.call(s.Restart) })
+			s.move(s.bus, func() { s.call(s.Changes.Restart) })
 			s.start(s.bus)
 			return 5
 		},
@@ -377,21 +379,21 @@ func TestSweepSurvives(t *testing.T) {
 			s.wantView(6, foreignRow)
 			s.put(6, 61)
 			time.Sleep(time.Second)
-			if rows, err := fetchtest.Results(s, "q", 0, 100); err != nil || rows.Skipped < 12 {
+			if rows, err := fetchtest.Results(s.Logs, "q", 0, 100); err != nil || rows.Skipped < 12 {
 				s.t.Fatalf("the results are not trimmed: %+v, %v", rows, err)
 			}
 			s.send(true, below(35)+`,"results":{"max_bytes":1}`, `"id"`)
 			return 3
 		},
 		"a query that release 0.3 stored": func(s *swept) int {
-			s.call(s.Pause)
+			s.call(s.Changes.Pause)
 			s.put(1, 100)
 			s.must(s.catalogue.Alter(s.t.Context(), "edit", "q", func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 				e := q.Entry
 				e.Release = ""
 				return false, catalogue.Put(t, e)
 			}))
-			s.call(s.Restart)
+			s.call(s.Changes.Restart)
 			return 5
 		},
 	}
@@ -422,7 +424,7 @@ func TestSweepWaitsForTheNewRun(t *testing.T) {
 				before := s.to.rows(s)
 				s.put(8, 41)
 				querytest.Append(s.t, s.bus, 1, "broken") // so the partition is not idle when the new run begins
-				s.call(s.Restart)
+				s.call(s.Changes.Restart)
 				time.Sleep(2 * time.Second)
 				if logs := s.bus.InternalTopics(); logs["$results/1"] != 0 && logs["$state/1"] != 0 {
 					s.t.Errorf("the state of the old run is kept: %v", logs)
@@ -456,7 +458,7 @@ func TestSweepWaitsForTheWriter(t *testing.T) {
 		s.option = func(c *manage.ManagerConfig) { c.Docs = slowDocs{s.bus, &down} }
 		down.Store(true)
 		s.start(s.bus)
-		s.call(s.Restart)
+		s.call(s.Changes.Restart)
 		time.Sleep(3 * time.Second)
 		if now := s.to.rows(s); len(before) == 0 || !slices.Equal(now, before) {
 			s.t.Errorf("the sink has %q, and had %q", now, before)
@@ -539,10 +541,10 @@ func TestSweepLeavesOtherWriters(t *testing.T) {
 			return []string{one, two}
 		},
 		"the same name": func(s *swept) []string {
-			s.call(s.Delete)
+			s.call(s.Changes.Delete)
 			s.send(false, below(15), `"id"`)
 			s.quiet()
-			s.call(s.Restart)
+			s.call(s.Changes.Restart)
 			return []string{one, two}
 		},
 		"a key that was taken over": func(s *swept) []string {
@@ -554,7 +556,7 @@ func TestSweepLeavesOtherWriters(t *testing.T) {
 			s.send(true, below(15), `"id"`)
 			s.want(one)
 			s.transact(bus.Txn{Shard: fakebus.SpaceShard, Puts: []bus.Doc{{Key: "kv/out/2", Value: []byte(two)}}})
-			s.call(s.Restart)
+			s.call(s.Changes.Restart)
 			return []string{one, two}
 		},
 	} {

@@ -48,7 +48,7 @@ func TestSweepWaitsForTheSink(t *testing.T) {
 		s.put(1, 10)
 		s.send(false, below(50), `"id"`)
 		s.wantView(1)
-		s.call(s.Pause)
+		s.call(s.Changes.Pause)
 		s.put(1, 60, 2, 20)
 		s.stop()
 		late := lateResults{s.bus, make(chan struct{})}
@@ -63,7 +63,7 @@ func TestSweepWaitsForTheSink(t *testing.T) {
 				early.Store(!written.Load())
 			}
 		})
-		s.call(s.Restart)
+		s.call(s.Changes.Restart)
 		time.Sleep(1050 * time.Millisecond) // between two polls of the sink
 		close(late.released)
 		s.want(`{"id":2,"v":20}`)

@@ -84,12 +84,12 @@ func TestTableWithoutAggregation(t *testing.T) {
 		if one, two := m.view(-1, `"1"`), m.view(-1, "2"); one != "not_found" || two != `{"id":"2","city":"Oslo"}` {
 			t.Errorf("the view has %s and %s", one, two)
 		}
-		_, _, _, err := m.Edit(t.Context(), []byte(`{"name":"q","source":{"topic":"in","table":true},"filter":"city == 'x'",
+		_, _, _, err := m.Changes.Edit(t.Context(), []byte(`{"name":"q","source":{"topic":"in","table":true},"filter":"city == 'x'",
 			"select":{"id":"key()","city":"city"},"sink":{"kv":"ns","key":"id"}}`))
 		if fault.KindOf(err) != fault.Conflict {
 			t.Errorf("the filter was changed: %v", err)
 		}
-		_, _, _, err = m.Edit(t.Context(), []byte(`{"name":"q","source":{"topic":"in","table":true},"filter":"total > 2",
+		_, _, _, err = m.Changes.Edit(t.Context(), []byte(`{"name":"q","source":{"topic":"in","table":true},"filter":"total > 2",
 			"select":{"id":"key()","city":"city"},"sink":{"kv":"ns","key":"id"},"emit":{"changes":{"every":"10s"}}}`))
 		if err != nil {
 			t.Fatal(err)

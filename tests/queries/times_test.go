@@ -188,7 +188,7 @@ func TestStepsOverTimes(t *testing.T) {
 
 		s.create(named("all", from+`"select":{"id":"id","span":"span"}`))
 		settle()
-		page, err := s.ViewInOrder(t.Context(), "all", view.Order{By: "span,-id", Filter: `span < "25 hours"`, Limit: 2})
+		page, err := s.Views.ViewInOrder(t.Context(), "all", view.Order{By: "span,-id", Filter: `span < "25 hours"`, Limit: 2})
 		if got := fmt.Sprintf("%s", page.Rows); err != nil || got != `[{"id":4,"span":"PT2H"} {"id":3,"span":"P1D"}]` {
 			t.Errorf("the view in order has %s, error %v", got, err)
 		}
@@ -239,11 +239,11 @@ func TestViewKeysOfTimes(t *testing.T) {
 		s.create(named("texts", from+`"group_by":[{"x":"lower(span) == 'p1d' ? 'P1D' : ''"}]`+count))
 		settle()
 		for _, key := range []string{"P1D", "PT24H", `"1 day"`} {
-			if row, err := s.View(t.Context(), "spans", []string{key}, nil); string(row) != `{"length":"P1D","n":2}` {
+			if row, err := s.Views.View(t.Context(), "spans", []string{key}, nil); string(row) != `{"length":"P1D","n":2}` {
 				t.Errorf("the view has %s for the key %s, error %v", row, key, err)
 			}
 		}
-		if row, err := s.View(t.Context(), "texts", []string{"PT24H"}, nil); err == nil {
+		if row, err := s.Views.View(t.Context(), "texts", []string{"PT24H"}, nil); err == nil {
 			t.Errorf("a group of texts is found as an interval: %s", row)
 		}
 	})
@@ -276,7 +276,7 @@ func TestWarningsAboutTimes(t *testing.T) {
 			`date_trunc("day", day, "Europe/Berlin") + span > at`: "",
 		} {
 			text, _ := json.Marshal(filter)
-			_, warnings, problems := s.CompileSpec(t.Context(),
+			_, warnings, problems := s.Changes.CompileSpec(t.Context(),
 				[]byte(named("q", `"source":`+berlinTable+`,"filter":`+string(text))))
 			if got := strings.Join(warnings, "\n"); problems != nil || !strings.Contains(got, want) || want == "" && got != "" {
 				t.Errorf("%s: warnings %q, problems %v, want %q", filter, got, problems, want)
@@ -290,7 +290,7 @@ func TestMistakesWithTimes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newTimesScene(t)
-		_, _, problems := s.CompileSpec(t.Context(),
+		_, _, problems := s.Changes.CompileSpec(t.Context(),
 			[]byte(named("q", `"source":`+timesTable+`,"select":{"x":"day + id * '1 day'"}`)))
 		if got := fmt.Sprint(problems); !strings.Contains(got, `n * duration("1d")`) {
 			t.Errorf("a product with a literal interval has the problems %s", got)
@@ -304,7 +304,7 @@ func TestMistakesWithTimes(t *testing.T) {
 // storeAs04 puts a query into the catalogue as release 0.4 does.
 func (s *sourceScene) storeAs04(text string) {
 	s.t.Helper()
-	p, _, problems := s.CompileSpec(s.t.Context(), []byte(text))
+	p, _, problems := s.Changes.CompileSpec(s.t.Context(), []byte(text))
 	if problems != nil {
 		s.t.Fatal(problems)
 	}
@@ -357,10 +357,10 @@ func TestRebuildOfRelease04(t *testing.T) {
 		s := newTimesScene(t)
 		text := named("q", `"source":`+timesTable+`,"filter":"id == 1","select":{"x":"day ?? at","day":"day"}`)
 		s.storeAs04(text)
-		s.check(s.Pause(t.Context(), "q")) // so that no rebuild replaces it
+		s.check(s.Changes.Pause(t.Context(), "q")) // so that no rebuild replaces it
 		for x, want := range map[string]int{"day ?? at": 1, "string(day) ?? string(at)": 0} {
 			other := strings.NewReplacer("day ?? at", x, "id == 1", "id == 2").Replace(text)
-			_, warnings, _, err := s.Rebuild(t.Context(), []byte(other))
+			_, warnings, _, err := s.Changes.Rebuild(t.Context(), []byte(other))
 			if err != nil || len(warnings) != want+1 || !strings.Contains(warnings[want], "paused") ||
 				want > 0 && !strings.Contains(warnings[0], `"x" had no type`) {
 				t.Errorf("%s: warnings %q, error %v", x, warnings, err)

@@ -87,7 +87,7 @@ func TestTopOfOpenWindows(t *testing.T) {
 		defer m.stop()
 		m.create(spec)
 		m.wantResults(`{"v":7}`, `{"v":6}`)
-		open, err := m.OpenWindows(t.Context(), "q", 10)
+		open, err := m.Previews.OpenWindows(t.Context(), "q", 10)
 		querytest.WantRows(t, "open rows", open.Rows, `{"v":6}`, `{"v":2}`)
 		if err != nil {
 			t.Error(err)

@@ -80,7 +80,7 @@ func TestOpenTransactionEndsIdleness(t *testing.T) {
 			t.Errorf("behind a young transaction: %+v", got)
 		}
 		s.pass(int(monitor.StaleAfter / time.Second))
-		got, stale := s.status("q"), s.Stale("q")
+		got, stale := s.status("q"), s.Status.Stale("q")
 		if len(got.Waiting) != 1 || got.Waiting[0].Reason != "transaction" || stale == nil ||
 			stale.Reason != "transaction_open" || !strings.Contains(stale.Message, `"billing"`) ||
 			strings.Contains(stale.WithoutDetails().Message, "billing") {
@@ -88,7 +88,7 @@ func TestOpenTransactionEndsIdleness(t *testing.T) {
 		}
 		end(true)
 		s.pass(3)
-		if got = s.status("q"); got.Rows.Out != 1 || got.Rows.Late > 0 || got.Waiting != nil || s.Stale("q") != nil {
+		if got = s.status("q"); got.Rows.Out != 1 || got.Rows.Late > 0 || got.Waiting != nil || s.Status.Stale("q") != nil {
 			t.Errorf("after the commit: %+v", got)
 		}
 	})
@@ -141,7 +141,7 @@ func TestLagOmitsAbortedRecords(t *testing.T) {
 	withHeldScene(t, func(t *testing.T, s heldScene) {
 		s.create(`{"name":"q","source":{"topic":"in"}}`)
 		s.pass(1)
-		s.must(s.Pause)
+		s.must(s.Changes.Pause)
 		s.pass(1)
 		s.begin(0, atMinute(1, 50))(false)
 		s.append(0, atMinute(1, 2))
@@ -216,7 +216,7 @@ func TestYoungTransactionHidesNoOtherCause(t *testing.T) {
 			name := fmt.Sprint("q", i)
 			s.create(fmt.Sprintf(`{"name":%q,"source":{"topic":"in","event_time":"at"%s},%s}`, name, c.source, c.steps))
 			s.pass(3)
-			if got := s.WhyNoRows(t.Context(), name); got == nil || got.Reason != c.want {
+			if got := s.Status.WhyNoRows(t.Context(), name); got == nil || got.Reason != c.want {
 				t.Errorf("%+v: got %+v", c, got)
 			}
 		}

@@ -40,7 +40,7 @@ func TestUnnestList(t *testing.T) {
 
 		m.bus.SetTime(1_800_000_000_000)
 		m.fill("old", nestedSpans)
-		warnings, err := m.Validate(t.Context(), []byte(named("q", `"source":`+strings.Replace(timedSpans, "in", "old", 1)+
+		warnings, err := m.Changes.Validate(t.Context(), []byte(named("q", `"source":`+strings.Replace(timedSpans, "in", "old", 1)+
 			`,"max_delay":"5s"},"window":{"tumbling":"1m"},"group_by":["id"]`)))
 		remedyIn(t, fmt.Sprint(warnings, err), "more than 5s after their events")
 	})

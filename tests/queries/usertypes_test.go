@@ -152,7 +152,7 @@ func TestViewsOfEarlierPlannersCompareTexts(t *testing.T) {
 	withViewOfPlanner(t, 3, "SELECT id FROM shop.t", func(s *sourceScene) {
 		s.describeLevels("low=1 high=2")
 		s.commit(ticket(1, "low"), ticket(2, "high"), "3=")
-		s.check(s.Delete(s.t.Context(), "q"))
+		s.check(s.Changes.Delete(s.t.Context(), "q"))
 		s.createWithPlanner(sqlSpec("q", statement), entrytest.Planner05)
 		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = 3 })
 		s.wantTable("q", `{"top":"low","n":2}`)
@@ -160,7 +160,7 @@ func TestViewsOfEarlierPlannersCompareTexts(t *testing.T) {
 		if types := s.stored("q").SQL.Tables["shop.t"].UserTypes; types != nil {
 			s.t.Errorf("the view has stored the types %v, which its plan ignores", types)
 		}
-		s.check(s.send(s.Rebuild, sqlSpec("q", statement)))
+		s.check(s.send(s.Changes.Rebuild, sqlSpec("q", statement)))
 		s.wantTable("q", `{"top":"high","n":1}`)
 		s.wantWarnings("q")
 	})
@@ -176,7 +176,7 @@ func TestWarningSaysToRebuildAViewThatIsOlderThanTheType(t *testing.T) {
 		s.commit(ticket(1, "low"))
 		s.wantTable("q", `{"v":"low"}`)
 		s.wantWarnings("q", "otherwise rebuild the views")
-		s.check(s.send(s.Rebuild, sqlSpec("q", statement)))
+		s.check(s.send(s.Changes.Rebuild, sqlSpec("q", statement)))
 		s.wantTable("q", `{"v":"high"}`)
 		s.wantWarnings("q")
 	})
@@ -187,7 +187,7 @@ func TestWarningSaysThatASinkKeyNeedsText(t *testing.T) {
 		const sink = `,"sink":{"kv":"x","key":"email"}`
 		s.createAs06(named("q", `"sql":"SELECT email, max(level) AS v FROM shop.t GROUP BY 1"`+sink))
 		s.wantWarnings("q", "the sink key that is valid only for text", "the sink key that is valid only for text")
-		s.check(s.send(s.Rebuild, named("q", `"sql":"SELECT lower(email) email, max(level) v FROM shop.t GROUP BY 1"`+sink)))
+		s.check(s.send(s.Changes.Rebuild, named("q", `"sql":"SELECT lower(email) email, max(level) v FROM shop.t GROUP BY 1"`+sink)))
 		s.wantTable("q", `{"email":"ada","v":"high"}`)
 		s.wantWarnings("q")
 	})
@@ -208,7 +208,7 @@ func TestGroupsOfCitextAreFoundInAnySpelling(t *testing.T) {
 	withTickets(t, func(s *sourceScene) {
 		s.create(sqlSpec("q", "SELECT email, count(*) AS n FROM shop.t GROUP BY email"))
 		s.wantTable("q", `{"email":"Ada","n":2}`)
-		if row, err := s.View(s.t.Context(), "q", []string{"ADA"}, nil); string(row) != `{"email":"Ada","n":2}` {
+		if row, err := s.Views.View(s.t.Context(), "q", []string{"ADA"}, nil); string(row) != `{"email":"Ada","n":2}` {
 			s.t.Errorf("the group is %s, %v", row, err)
 		}
 		s.commit("1=")
@@ -244,7 +244,7 @@ func TestKeysOfCitextAreFoundAfterFurtherSteps(t *testing.T) {
 		} {
 			s.create(named(c.name, c.members))
 			settle()
-			if row, err := s.View(s.t.Context(), c.name, strings.Fields(c.key), nil); !strings.Contains(string(row), `"Ada"`) {
+			if row, err := s.Views.View(s.t.Context(), c.name, strings.Fields(c.key), nil); !strings.Contains(string(row), `"Ada"`) {
 				s.t.Errorf("%s has the row %s, %v", c.name, row, err)
 			}
 		}
@@ -280,7 +280,7 @@ func TestEditLearnsTheTypeOfANewColumn(t *testing.T) {
 		s.describeLevels("low=1 high=2")
 		s.commit()
 		settle()
-		s.check(s.send(s.Edit, streamOf("q", "SELECT id FROM shop.t WHERE level > 'low' AND email = 'ADA'")))
+		s.check(s.send(s.Changes.Edit, streamOf("q", "SELECT id FROM shop.t WHERE level > 'low' AND email = 'ADA'")))
 		s.commit(ticket(1, "low"), ticket(2, "high"))
 		s.wantRows("q", `{"id":2}`)
 	})
@@ -293,14 +293,14 @@ func TestReadersFollowTheTypesOfAnEditedWriter(t *testing.T) {
 		s.create(sqlSpec("between", "SELECT * FROM v"))
 		s.create(sqlSpec("q", "SELECT id FROM \"between\" WHERE email = 'ada' AND id > 2"))
 		settle()
-		s.check(s.send(s.Edit, text))
+		s.check(s.send(s.Changes.Edit, text))
 		s.commit(ticket(3, "low"), ticket(4, "low"))
 		s.wantRows("q", `{"id":4}`)
-		s.check(s.send(s.Edit, citext))
+		s.check(s.send(s.Changes.Edit, citext))
 		s.commit(ticket(5, "low"))
 		s.wantRows("q", `{"id":4}`, `{"id":5}`)
 		s.create(sqlSpec("groups", "SELECT count(DISTINCT email) AS n FROM v"))
-		s.wantError(s.send(s.Edit, text), `the state of query "groups"`)
+		s.wantError(s.send(s.Changes.Edit, text), `the state of query "groups"`)
 	})
 }
 

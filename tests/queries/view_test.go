@@ -17,7 +17,7 @@ func (m *managed) view(windowStart int64, keys ...string) string {
 	if windowStart >= 0 {
 		start = &windowStart
 	}
-	row, err := m.View(context.Background(), "q", keys, start)
+	row, err := m.Views.View(context.Background(), "q", keys, start)
 	if f := fault.As(err); f != nil {
 		return f.Code
 	}
@@ -63,7 +63,7 @@ func TestViewOfARunningQuery(t *testing.T) {
 		m.stop()
 		m = sinkManager(t, b, b.Sinks(), "two")
 		check(m)
-		m.must(m.Restart)
+		m.must(m.Changes.Restart)
 		check(m)
 		querytest.Append(t, b, 0, `{"t":45,"k":"b"}`)
 		synctest.Wait()
@@ -71,8 +71,8 @@ func TestViewOfARunningQuery(t *testing.T) {
 			t.Errorf("after more rows: %s", got)
 		}
 		querytest.WantRows(t, "out", querytest.Records(t, b, "out", 0)[:1], "a="+row("a", 0))
-		m.must(m.Delete)
-		if m.Forget(t.Context(), "2") {
+		m.must(m.Changes.Delete)
+		if m.Views.Forget(t.Context(), "2") {
 			t.Error("the index of a deleted query is kept")
 		}
 		m.stop()
@@ -98,17 +98,17 @@ func TestViewKeys(t *testing.T) {
 				t.Errorf("%s, %s: %s, want %s", c.k, c.j, got, c.want)
 			}
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		m.create(`{"name":"q","source":{"topic":"in"},"filter":"t > 0"}`)
 		if got := m.view(-1); got != "not_grouped" {
 			t.Errorf("without groups: %s", got)
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		m.create(strings.Replace(liveSpec, `"group_by":["k"],`, "", 1))
 		if got := m.view(0); got != `{"n":8,"window_start":0,"window_end":10}` {
 			t.Errorf("of all rows: %s", got)
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		m.create(strings.Replace(liveSpec, `"tumbling"`, `"session"`, 1))
 		if got := m.view(1, "6"); got != `{"k":"6","n":1,"window_start":1,"window_end":11}` {
 			t.Errorf("of a session: %s", got)

@@ -60,7 +60,7 @@ func TestKeepLatestIsRefused(t *testing.T) {
 		defer m.stop()
 		const sums = `"source":{"topic":"in"},"group_by":["k"],"aggregate":{"v":"sum(v)"},"max_state_bytes":1000000`
 		for _, members := range []string{tableIn, sums, `"sql":"SELECT k, sum(v) FROM \"in\" GROUP BY k"`} {
-			_, _, _, err := m.Create(t.Context(), []byte(named("q", members+`,"results":{"keep_latest":false}`)))
+			_, _, _, err := m.Changes.Create(t.Context(), []byte(named("q", members+`,"results":{"keep_latest":false}`)))
 			if fault.KindOf(err) != fault.Invalid || !strings.Contains(err.Error(), "keep_latest") {
 				t.Errorf("%s: %v", members, err)
 			}

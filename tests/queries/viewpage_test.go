@@ -23,7 +23,7 @@ import (
 func (m *managed) inOrder(by string, limit int, windowStart *int64) (rows []string, pages int) {
 	m.t.Helper()
 	for after := ""; ; pages++ {
-		page, err := m.ViewInOrder(m.t.Context(), "q", view.Order{By: by, Limit: limit, After: after, WindowStart: windowStart})
+		page, err := m.Views.ViewInOrder(m.t.Context(), "q", view.Order{By: by, Limit: limit, After: after, WindowStart: windowStart})
 		if err != nil {
 			m.t.Fatal(err)
 		}
@@ -60,11 +60,11 @@ func TestViewInOrder(t *testing.T) {
 		rows, _ := m.inOrder("-v", 10, new(int64))
 		querytest.WantRows(t, "the first window", rows, `{"k":"a","v":9}`, c, `{"k":"b","v":5}`, d)
 		for _, order := range []view.Order{{By: "-total", Limit: 1}, {By: "v", Limit: 1, After: "?"}} {
-			if _, err := m.ViewInOrder(t.Context(), "q", order); fault.KindOf(err) != fault.Invalid {
+			if _, err := m.Views.ViewInOrder(t.Context(), "q", order); fault.KindOf(err) != fault.Invalid {
 				t.Errorf("%+v: %v", order, err)
 			}
 		}
-		if _, err := m.ViewInOrder(t.Context(), "none", view.Order{Limit: 1}); fault.KindOf(err) != fault.NotFound {
+		if _, err := m.Views.ViewInOrder(t.Context(), "none", view.Order{Limit: 1}); fault.KindOf(err) != fault.NotFound {
 			t.Errorf("without the query: %v", err)
 		}
 		m.stop()
@@ -91,7 +91,7 @@ func TestViewEndsAtABoundOfItsWindows(t *testing.T) {
 			{"-window_start", "k > 0 and window_start >= 30 or n == 1", 3, 1},
 			{"-k", "k > 0 and window_start >= 20", 2, 1},
 		} {
-			page, err := m.ViewInOrder(t.Context(), "q", view.Order{By: c.by, Filter: c.filter, Limit: 10})
+			page, err := m.Views.ViewInOrder(t.Context(), "q", view.Order{By: c.by, Filter: c.filter, Limit: 10})
 			if err != nil || len(page.Rows) != c.rows || len(page.Warnings) != c.warnings || page.Next != "" {
 				t.Errorf("%+v: %s, the warnings %q, and %v", c, page.Rows, page.Warnings, err)
 			}
@@ -150,9 +150,9 @@ func TestViewReadsNewRows(t *testing.T) {
 		read("-v", 2*1)
 		rows, _ := m.inOrder("-v", 1, nil)
 		querytest.WantRows(t, "after a change", rows, `{"k":"b","v":10}`, `{"k":"a","v":9}`, `{"k":"c","v":7}`)
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		synctest.Wait()
-		if m.Forget(t.Context(), "1") {
+		if m.Views.Forget(t.Context(), "1") {
 			t.Error("the rows of a deleted query are kept")
 		}
 		m.stop()
@@ -189,7 +189,7 @@ func TestZonesArePinned(t *testing.T) {
 		if err != nil || len(other.Zones["Asia/Tokyo"]) == 0 {
 			t.Fatal(other, err)
 		}
-		if err := m.Delete(t.Context(), "q"); err != nil {
+		if err := m.Changes.Delete(t.Context(), "q"); err != nil {
 			t.Fatal(err)
 		}
 		m.create(strings.Replace(create, "ZONE", "Europe/Berlin", 1))
@@ -216,7 +216,7 @@ func TestZonesArePinned(t *testing.T) {
 		m = startManager(t, b, "two")
 		synctest.Wait()
 		m.wantResults(tokyo)
-		if err := m.Restart(t.Context(), "q"); err != nil {
+		if err := m.Changes.Restart(t.Context(), "q"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()

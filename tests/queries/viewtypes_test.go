@@ -76,7 +76,7 @@ func TestViewsAreSortedByType(t *testing.T) {
 		for by, want := range map[string][]int{"v": {0, 1, 2, 3, 4}, "-v": {4, 3, 2, 1, 0}, "-v,n": {4, 3, 2, 1, 0}} {
 			var got []int
 			for order, more := (view.Order{By: by, Limit: 2}), true; more; more = order.After != "" {
-				page, err := s.ViewInOrder(t.Context(), query, order)
+				page, err := s.Views.ViewInOrder(t.Context(), query, order)
 				s.check(err)
 				for _, row := range page.Rows {
 					got = append(got, positionIn(t, row))
@@ -94,13 +94,13 @@ func TestViewsAreSortedByType(t *testing.T) {
 func TestKeysOfViewsAreReadByType(t *testing.T) {
 	t.Parallel()
 	withTypedViews(t, func(t *testing.T, s *sourceScene, query string, values []string) {
-		page, err := s.ViewInOrder(t.Context(), query, view.Order{By: "n", Limit: len(values)})
+		page, err := s.Views.ViewInOrder(t.Context(), query, view.Order{By: "n", Limit: len(values)})
 		s.check(err)
 		for n, written := range values {
 			var shown struct{ V json.RawMessage }
 			s.check(json.Unmarshal(page.Rows[n], &shown))
 			for _, key := range []string{written, string(shown.V)} {
-				if row, err := s.View(t.Context(), query, []string{key}, nil); err != nil || positionIn(t, row) != n {
+				if row, err := s.Views.View(t.Context(), query, []string{key}, nil); err != nil || positionIn(t, row) != n {
 					t.Errorf("%s has %s for the key %s, error %v", query, row, key, err)
 				}
 			}
@@ -115,7 +115,7 @@ func TestKeysAreNotRounded(t *testing.T) {
 		s.create(sqlSpec("q", "SELECT v::numeric(5,1) AS v, count(*) AS n FROM orders GROUP BY 1"))
 		settle()
 		for key, found := range map[string]bool{"5": true, "5.00": true, "5.01": false, `"5"`: false, "null": false} {
-			if row, err := s.View(t.Context(), "q", []string{key}, nil); (err == nil) != found {
+			if row, err := s.Views.View(t.Context(), "q", []string{key}, nil); (err == nil) != found {
 				t.Errorf("the key %s gives %s, error %v", key, row, err)
 			}
 		}
@@ -126,7 +126,7 @@ func TestScrapeOfInfiniteNumbersInSQL(t *testing.T) {
 	withOrders(t, func(t *testing.T, s *sourceScene) {
 		s.create(sqlSpec("q", "SELECT count(*) * 'Infinity'::float8 AS x, 'NaN'::text AS word FROM orders"))
 		settle()
-		rows, err := s.OpenView(t.Context(), "q", view.Order{})
+		rows, err := s.Views.OpenView(t.Context(), "q", view.Order{})
 		s.check(err)
 		text, err := rows.AppendPrometheus(t.Context(), nil)
 		s.check(err)

@@ -161,7 +161,7 @@ func TestListWithoutTheShard(t *testing.T) {
 		m.create(`{"name":"q","source":{"topic":"in"}}`)
 		synctest.Wait()
 		b.fault.Store("shard")
-		s := m.List(t.Context())[0]
+		s := m.Status.List(t.Context())[0]
 		if s.State != stateRunning || len(s.Waiting) != 1 || !strings.Contains(s.Waiting[0].Message, "no replica answers") ||
 			!slices.Equal(s.Touched.Topics, []string{"in"}) {
 			t.Errorf("%+v", s)
@@ -223,7 +223,7 @@ func TestQuietPartition(t *testing.T) {
 					t.Fatalf("it is %s (%s) and waits for %+v, at %+v", before.State, before.Error, w, before.Partitions)
 				}
 				text = strings.ReplaceAll(text, `"event_time"`, `"idle_timeout":"5s","event_time"`)
-				if _, _, _, err := m.Edit(t.Context(), []byte(text)); err != nil {
+				if _, _, _, err := m.Changes.Edit(t.Context(), []byte(text)); err != nil {
 					t.Fatal(err)
 				}
 				pass(b, 5000)

@@ -88,7 +88,7 @@ func TestWebhookRetries(t *testing.T) {
 		if s := m.status("q").Sinks[0]; s.Skipped != 2 || to.answer(http.StatusOK) != 1 {
 			t.Errorf("a row after a long refusal: %+v", s)
 		}
-		m.must(m.Delete)
+		m.must(m.Changes.Delete)
 		checkClean(t, b)
 		m.stop()
 	})
@@ -106,7 +106,7 @@ func TestSecretOfAnOldQuery(t *testing.T) {
 				t.Fatal(err)
 			}
 			m := startManager(t, b, "node"+listed, withWebhooks(b, allowed))
-			if _, _, existing, err := m.Create(t.Context(), []byte(spec)); err != nil || existing != (listed == "") {
+			if _, _, existing, err := m.Changes.Create(t.Context(), []byte(spec)); err != nil || existing != (listed == "") {
 				t.Errorf("with %q: %v, %v", listed, existing, err)
 			}
 			if listed == "" {
@@ -114,7 +114,7 @@ func TestSecretOfAnOldQuery(t *testing.T) {
 					t.Error(err)
 				}
 				for _, other := range []string{strings.Replace(spec, `"q"`, `"r"`, 1), strings.Replace(spec, "example/", "example/x", 1)} {
-					if _, err := m.Validate(t.Context(), []byte(other)); err == nil || !strings.Contains(err.Error(), "secret_env") {
+					if _, err := m.Changes.Validate(t.Context(), []byte(other)); err == nil || !strings.Contains(err.Error(), "secret_env") {
 						t.Errorf("%s: %v", other, err)
 					}
 				}

@@ -181,7 +181,7 @@ func TestWildcardMasksFields(t *testing.T) {
 			m.create(named("q", odd+`"select":{"*":true,"`+name+`":"0"}`))
 			settle()
 			remedyIn(t, m.firstFailure(), want)
-			m.must(m.Delete)
+			m.must(m.Changes.Delete)
 		}
 	})
 }

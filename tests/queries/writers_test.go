@@ -55,7 +55,7 @@ func (m *managed) wantChained(eventTime string) {
 			}
 		}
 	}
-	rows, err := fetchtest.Results(m, "q", 0, 3)
+	rows, err := fetchtest.Results(m.Logs, "q", 0, 3)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -117,7 +117,7 @@ func TestChainOfQueries(t *testing.T) {
 							m = sinkManager(t, b, sinks, fmt.Sprint(seconds))
 						}
 					}
-					if _, warnings, _, err := m.Create(t.Context(), []byte(chainReader(c.eventTime))); err != nil || len(warnings) > 0 {
+					if _, warnings, _, err := m.Changes.Create(t.Context(), []byte(chainReader(c.eventTime))); err != nil || len(warnings) > 0 {
 						t.Fatalf("%q, %v", warnings, err)
 					}
 					time.Sleep(10 * time.Second) // virtual time
@@ -189,7 +189,7 @@ func TestChainAfterARestart(t *testing.T) {
 		for _, from := range []int{0, 10} {
 			sendSeconds(t, b, 0, from, from+10)
 			sendSeconds(t, b, 1, from, from+10)
-			if err := m.Restart(t.Context(), "w"); err != nil {
+			if err := m.Changes.Restart(t.Context(), "w"); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -236,7 +236,7 @@ func TestChainThroughQueriesWithoutState(t *testing.T) {
 				}
 				m.wantChained(c.eventTime)
 				another := strings.Replace(chainReader(c.eventTime), `"q"`, `"r"`, 1)
-				if _, warnings, _, err := m.Create(t.Context(), []byte(another)); err != nil || len(warnings) > 0 {
+				if _, warnings, _, err := m.Changes.Create(t.Context(), []byte(another)); err != nil || len(warnings) > 0 {
 					t.Errorf("%q, %v", warnings, err)
 				}
 			})
@@ -293,7 +293,7 @@ func TestReaderFallsBackToItsOwnWatermark(t *testing.T) {
 			var err error
 			switch end {
 			case "deletion":
-				err = m.Delete(t.Context(), "w")
+				err = m.Changes.Delete(t.Context(), "w")
 			case "idle_timeout":
 				_, err = m.edit(strings.Replace(chainReader("t"), `"t"`, `"t","idle_timeout":"1h"`, 1))
 			}
@@ -351,7 +351,7 @@ func TestChainOverAFile(t *testing.T) {
 				for i, members := range writers {
 					m.create(fmt.Sprintf(`{"name":"w%d",%s}`, i, members))
 				}
-				if _, warnings, _, err := m.Create(t.Context(), []byte(chainReader("t"))); err != nil || len(warnings) > 0 {
+				if _, warnings, _, err := m.Changes.Create(t.Context(), []byte(chainReader("t"))); err != nil || len(warnings) > 0 {
 					t.Fatalf("%q, %v", warnings, err)
 				}
 				pass(b, 1000)

@@ -131,10 +131,10 @@ func (n *node) judgeView(name string, want answer) verdict {
 	if v.outcome == right {
 		return v
 	}
-	if status, err := n.manager.Get(n.t.Context(), name); err == nil && status.Error != "" {
+	if status, err := n.manager.Status.Get(n.t.Context(), name); err == nil && status.Error != "" {
 		v.reason += "\nthe query has failed: " + status.Error
 	}
-	if letters, err := fetchtest.DeadLetters(n.manager, name, 0, 1); err == nil && len(letters.Rows) > 0 {
+	if letters, err := fetchtest.DeadLetters(n.manager.Logs, name, 0, 1); err == nil && len(letters.Rows) > 0 {
 		v.reason += fmt.Sprintf("\na dead letter: %.400s", letters.Rows[0])
 	}
 	return verdict{wrong, v.reason}

@@ -62,7 +62,7 @@ func TestEventTime(t *testing.T) {
 			if v := leat.judgeView(view, want); v.outcome != right {
 				t.Errorf("%s with %s: %s", text, c.column, v.reason)
 			}
-			if table, err := leat.manager.Tables(t.Context(), false).Table(sql.Name{Table: view}); err != nil || table.Changes {
+			if table, err := leat.manager.SQL.Tables(t.Context(), false).Table(sql.Name{Table: view}); err != nil || table.Changes {
 				t.Errorf("%s does not follow the watermark: %v", text, err)
 			}
 		}

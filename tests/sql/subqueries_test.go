@@ -58,7 +58,7 @@ func follow(t *testing.T, statements, scripts []string, check func(leat *node, v
 }
 
 func (n *node) deadLetters(view string) string {
-	letters, err := fetchtest.DeadLetters(n.manager, view, 0, 1)
+	letters, err := fetchtest.DeadLetters(n.manager.Logs, view, 0, 1)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -346,7 +346,7 @@ func (n *node) emittedRows(view string) (rows int) {
 			RowsOut int `json:"rows_out"`
 		}
 	}
-	text, err := n.manager.Plan(n.t.Context(), view, "json")
+	text, err := n.manager.Status.Plan(n.t.Context(), view, "json")
 	if err == nil {
 		err = json.Unmarshal(text, &plan)
 	}

@@ -12,7 +12,7 @@ import (
 // warnings returns the warnings in the status of the view m, once it has had time to look at its records.
 func (n *node) warnings() string {
 	time.Sleep(time.Minute) // of the bubble
-	status, err := n.manager.Get(n.t.Context(), "m")
+	status, err := n.manager.Status.Get(n.t.Context(), "m")
 	if err != nil {
 		n.t.Fatal(err)
 	}

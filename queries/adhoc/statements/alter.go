@@ -153,7 +153,7 @@ func (e *execution) replaceTable(ctx context.Context, name string, edit func(*sq
 
 // partitionsOf returns the partitions of a topic with all records that have been acknowledged.
 func (e *execution) partitionsOf(ctx context.Context, name string) (list []bus.Partition, _ error) {
-	if err := e.queries.AwaitTopic(ctx, name); err != nil {
+	if err := e.queries.SQL.AwaitTopic(ctx, name); err != nil {
 		return nil, err
 	}
 	topic, _ := e.config.Log.Topic(name) // one that has been deleted has no partitions
@@ -179,7 +179,7 @@ func (e *execution) checkRecords(ctx context.Context, present, next *sqltable.De
 	if stricter == nil {
 		return nil
 	}
-	before, err := e.queries.Resolve(ctx, sqltable.Request{Name: present.Name})
+	before, err := e.queries.SQL.Resolve(ctx, sqltable.Request{Name: present.Name})
 	if err != nil {
 		return err
 	}

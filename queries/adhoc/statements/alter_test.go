@@ -107,11 +107,11 @@ func TestTruncateOutlastsACancelledRebuild(t *testing.T) {
 	n := start(t, Limits{})
 	const count = `CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT count(*) FROM s`
 	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1), (2); `+count+`; TABLE m`, "2")
-	if err := n.manager.Pause(t.Context(), "m"); err != nil {
+	if err := n.manager.Changes.Pause(t.Context(), "m"); err != nil {
 		t.Fatal(err)
 	}
 	n.want(`TRUNCATE s; `+count+` WHERE v > 0; `+count, "CREATE MATERIALIZED VIEW…")
-	if err := n.manager.Resume(t.Context(), "m"); err != nil {
+	if err := n.manager.Changes.Resume(t.Context(), "m"); err != nil {
 		t.Fatal(err)
 	}
 	n.want(`REFRESH MATERIALIZED VIEW m; TABLE m`, "0")
@@ -157,10 +157,10 @@ func TestStatementsWithoutEffect(t *testing.T) {
 	} {
 		n.want(c[0], c[1])
 	}
-	if status, _ := n.manager.Get(t.Context(), "m"); status.Rows.In != 2 {
+	if status, _ := n.manager.Status.Get(t.Context(), "m"); status.Rows.In != 2 {
 		t.Errorf("after REFRESH the view has read %d rows", status.Rows.In)
 	}
-	if err := n.manager.Pause(t.Context(), "m"); err != nil {
+	if err := n.manager.Changes.Pause(t.Context(), "m"); err != nil {
 		t.Fatal(err)
 	}
 	n.wantNamed(Request{SQL: `INSERT INTO t DEFAULT VALUES; REFRESH MATERIALIZED VIEW m`}, "55000", "paused")

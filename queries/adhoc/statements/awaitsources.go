@@ -58,7 +58,7 @@ func (e *execution) awaitFollowers(ctx context.Context, tables []snapshot.Table)
 	ctx, cancel := context.WithTimeout(ctx, e.patience())
 	defer cancel()
 	for _, t := range tables {
-		for t.Writer != nil && e.queries.HasToFollow(ctx, t.Writer) {
+		for t.Writer != nil && e.queries.Changes.HasToFollow(ctx, t.Writer) {
 			select {
 			case <-time.After(50 * time.Millisecond):
 			case <-ctx.Done():
@@ -71,7 +71,7 @@ func (e *execution) awaitFollowers(ctx context.Context, tables []snapshot.Table)
 // awaitViewSources precedes the binding of a view's definition. It leaves the errors of the SELECT to that binding.
 func (e *execution) awaitViewSources(ctx context.Context, c *sql.CreateView) (err error) {
 	for again := e.awaitsSources(); again; {
-		catalog := e.queries.Tables(ctx, !c.Materialized)
+		catalog := e.queries.SQL.Tables(ctx, !c.Materialized)
 		o := sql.Options{Catalog: catalog, Once: !c.Materialized, Now: e.now, Path: sql.PathOf(e.Settings)}
 		if o.Once {
 			o.System = e.systemCatalog(ctx)
@@ -188,13 +188,13 @@ func (e *execution) awaitOtherSources(ctx context.Context) *missedSources {
 // statement has already waited for.
 func (e *execution) otherSources(ctx context.Context) (names []string) {
 	var topics []bus.Topic
-	for name, kind := range e.queries.TableKinds(ctx) {
+	for name, kind := range e.queries.Tables.TableKinds(ctx) {
 		switch kind {
 		case sqltable.Source, sqltable.Topic, sqltable.Declared:
 			topic, _ := e.config.Log.Topic(name)
 			topics = append(topics, topic)
 		case sqltable.Query:
-			read, _ := e.queries.SourceTopics(&spec.Writer{Name: name}) // a statement that reads it gets the error
+			read, _ := e.queries.Changes.SourceTopics(&spec.Writer{Name: name}) // a statement that reads it gets the error
 			topics = append(topics, read...)
 		}
 	}
@@ -224,7 +224,7 @@ func (e *execution) sourcesToAwait(tables []snapshot.Table) (bySource map[string
 			add(topic)
 			continue
 		}
-		topics, err := e.queries.SourceTopics(t.Writer)
+		topics, err := e.queries.Changes.SourceTopics(t.Writer)
 		if err != nil {
 			return nil, err
 		}

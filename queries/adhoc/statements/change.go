@@ -105,8 +105,8 @@ func (e *execution) defaultOf(ctx context.Context, c sqltable.Column, literals s
 		return value, sqlstate.Moved(err, -len(before))
 	}
 	q, err := sql.Bind(s, sql.Options{
-		Catalog: e.queries.Tables(ctx, true), Once: true, Now: e.now, Assign: []sqltype.Type{c.Type}, Settings: e.Settings,
-		Literals: literals,
+		Catalog: e.queries.SQL.Tables(ctx, true), Once: true, Now: e.now, Assign: []sqltype.Type{c.Type},
+		Settings: e.Settings, Literals: literals,
 	})
 	if err != nil {
 		return value, sqlstate.Moved(err, -len(before))

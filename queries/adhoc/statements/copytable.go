@@ -70,7 +70,7 @@ func (e *execution) copyOnce(ctx context.Context, c *sql.CreateTableAs) (tag str
 	if err != nil {
 		undo, cancel := context.WithTimeout(context.WithoutCancel(arrival.WithoutClient(ctx)), undoTime)
 		defer cancel()
-		if failure := e.queries.Undeclare(undo, d.Name); failure != nil {
+		if failure := e.queries.SQL.Undeclare(undo, d.Name); failure != nil {
 			e.warn("the empty table remains, because it could not be dropped: " + failure.Error())
 		}
 	}

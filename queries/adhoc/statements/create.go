@@ -60,7 +60,7 @@ func (e *execution) createTable(ctx context.Context, c *sql.CreateTable) error {
 
 // convergeTable declares a table, or gives the existing one another declaration.
 func (e *execution) convergeTable(ctx context.Context, d *sqltable.Definition) error {
-	present, err := e.queries.Declaration(ctx, d.Name)
+	present, err := e.queries.Tables.Declaration(ctx, d.Name)
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 	q, named, err := e.bindView(ctx, c.Select, path, true)
 	if err == nil && e.Settings.Zone() != nil {
 		_, err = sql.Bind(c.Select, sql.Options{
-			Catalog: e.queries.Tables(ctx, true), System: e.systemCatalog(ctx), Once: true, Now: e.now,
+			Catalog: e.queries.SQL.Tables(ctx, true), System: e.systemCatalog(ctx), Once: true, Now: e.now,
 			Settings: e.Settings, Path: path, Literals: scalar.LiteralsToStore,
 		})
 	}
@@ -210,7 +210,7 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 // resolveNames sets the bindings of a new view. It warns if the view replaces one in which the same text has another
 // meaning.
 func (e *execution) resolveNames(ctx context.Context, d *sqltable.Definition, replace bool) (err error) {
-	tables := e.queries.Tables(ctx, true)
+	tables := e.queries.SQL.Tables(ctx, true)
 	o := sql.Options{Catalog: tables, System: e.systemCatalog(ctx), Once: true, Now: e.now}
 	if d.Bindings, err = sql.ResolveNames(d.Select, d.ColumnNames(), o); err != nil {
 		return tables.Advise(err)
@@ -223,7 +223,7 @@ func (e *execution) resolveNames(ctx context.Context, d *sqltable.Definition, re
 	if !replace {
 		return nil
 	}
-	old, err := e.queries.Declaration(ctx, d.Name)
+	old, err := e.queries.Tables.Declaration(ctx, d.Name)
 	if old != nil && sqltext.Same(old.Select, d.Select) && sql.CheckBindings(old.Select, old.Bindings, o) != nil {
 		e.warn(`view "` + d.Name + `" has the same SELECT as before, but now refers to other columns, because its ` +
 			"tables have changed")
@@ -236,7 +236,7 @@ func (e *execution) resolveNames(ctx context.Context, d *sqltable.Definition, re
 func (e *execution) bindView(
 	ctx context.Context, s *sql.Select, path sql.Path, once bool,
 ) (q *sql.Query, named []object, err error) {
-	catalog := &namingCatalog{Catalog: e.queries.Tables(ctx, once)}
+	catalog := &namingCatalog{Catalog: e.queries.SQL.Tables(ctx, once)}
 	o := sql.Options{Catalog: catalog, Once: once, Now: e.now, Path: path}
 	if once {
 		o.System = e.systemCatalog(ctx)
@@ -289,7 +289,7 @@ func (e *execution) createQuery(ctx context.Context, c *sql.CreateView) error {
 		err = e.redefine(ctx, sql.KindMaterializedView, change.Redefinition{Name: name, Spec: body})
 	} else {
 		var warnings spec.Warnings
-		_, warnings, _, err = e.queries.Create(ctx, body)
+		_, warnings, _, err = e.queries.Changes.Create(ctx, body)
 		e.audit("create", object{sql.KindMaterializedView, name}, err)
 		if err == nil {
 			e.notify(warnings...)
@@ -298,7 +298,7 @@ func (e *execution) createQuery(ctx context.Context, c *sql.CreateView) error {
 		}
 	}
 	if err == nil {
-		e.notify(e.queries.AwaitBegin(ctx, name)...)
+		e.notify(e.queries.Changes.AwaitBegin(ctx, name)...)
 	}
 	return e.created(sqlstate.Moved(sqltable.ErrorOf(err), shift), o, c.IfNotExists && !replace, c.Options)
 }
@@ -336,7 +336,7 @@ func (e *execution) withFullNames(ctx context.Context, c *sql.CreateView) (strin
 		}
 		return c.Text, nil
 	}
-	catalog := e.queries.Tables(ctx, false)
+	catalog := e.queries.SQL.Tables(ctx, false)
 	q, err := sql.Bind(c.Select, sql.Options{Catalog: catalog, Settings: e.Settings, Path: path})
 	if err != nil {
 		return "", catalog.Advise(err)

@@ -49,7 +49,7 @@ func (e *execution) redefine(ctx context.Context, kind sql.ObjectKind, change ch
 	change.AllowLoss = e.AllowLoss || e.Settings.AllowsLoss()
 	change.FromNow = e.FromNow
 	change.Lenient = change.Lenient && e.converged == nil
-	result, err := e.queries.Redefine(ctx, change)
+	result, err := e.queries.Changes.Redefine(ctx, change)
 	action := "create"
 	if change.Replace || change.Spec != nil {
 		action = "replace"
@@ -102,7 +102,7 @@ func (e *execution) awaitSwitch(ctx context.Context, names []string) (err error)
 	patience, cancel := e.beforeTimeout(ctx)
 	defer cancel()
 	for len(names) > 0 && err == nil && patience.Err() == nil {
-		names, err = e.queries.AwaitSwitch(patience, names)
+		names, err = e.queries.Changes.AwaitSwitch(patience, names)
 	}
 	if err != nil || len(names) == 0 || ctx.Err() != nil {
 		return cmp.Or(err, ctx.Err())
@@ -118,7 +118,7 @@ func (e *execution) createIndex(ctx context.Context, c *sql.CreateIndex) error {
 	if err = cmp.Or(e.Guard.Check(Read, ""), err); err != nil {
 		return err
 	}
-	catalog := e.queries.Tables(ctx, true)
+	catalog := e.queries.SQL.Tables(ctx, true)
 	if _, err := catalog.Table(table.Name); err != nil {
 		return sqlstate.At(catalog.Advise(err), c.At)
 	}

@@ -38,7 +38,7 @@ func definitionOfView(d *sqltable.Definition) string {
 
 // definitionOfQuery returns the definition of a materialized view. tables are the present ones.
 func (r *relations) definitionOfQuery(d *sqltable.Definition, tables sql.Catalog) string {
-	stored := r.queries.StatementOf(r.ctx, d.Name)
+	stored := r.queries.SQL.StatementOf(r.ctx, d.Name)
 	text := sqltext.Bare(stored.Text)
 	switch {
 	case text == "":

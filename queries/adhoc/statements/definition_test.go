@@ -15,7 +15,7 @@ func TestSavedViewsAreLoadedWithTheSameColumns(t *testing.T) {
 		n.produce(topic, nil, `{"b": 1, "c": 2}`)
 	}
 	create := func(members string) {
-		if _, _, _, err := n.manager.Create(t.Context(), []byte(`{"name": "v", `+members+`}`)); err != nil {
+		if _, _, _, err := n.manager.Changes.Create(t.Context(), []byte(`{"name": "v", `+members+`}`)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -24,7 +24,7 @@ type dropping struct {
 }
 
 func (e *execution) newDropping(ctx context.Context, cascade bool) (*dropping, error) {
-	declared, err := e.queries.Declarations(ctx)
+	declared, err := e.queries.Tables.Declarations(ctx)
 	return &dropping{execution: e, cascade: cascade, declared: declared}, cmp.Or(e.Guard.Check(Read, ""), err)
 }
 
@@ -63,9 +63,9 @@ func (e *execution) drop(ctx context.Context, c *sql.Drop) error {
 func (d *dropping) dropOrdered(ctx context.Context) error {
 	for _, o := range d.ordered {
 		d.Transaction.noteDropped(o.name)
-		remove := d.queries.Undeclare
+		remove := d.queries.SQL.Undeclare
 		if o.kind == sql.KindMaterializedView {
-			remove = d.queries.Delete
+			remove = d.queries.Changes.Delete
 		}
 		err := remove(ctx, o.name)
 		d.audit("drop", o, err)
@@ -98,7 +98,7 @@ func (d *dropping) add(ctx context.Context, o object) error {
 	case sql.KindTable:
 		topic, err = d.checkTable(ctx, o.name)
 	case sql.KindMaterializedView:
-		touched, unknown := d.queries.Touched(o.name)
+		touched, unknown := d.queries.Dependencies.Touched(o.name)
 		err = cmp.Or(unknown, d.Guard.CheckTouched(o.name, touched))
 	}
 	if isGone(err) {
@@ -134,7 +134,7 @@ func (d *dropping) errForeignDependent(o object) error {
 
 // checkTable checks the right to drop a table, and returns its topic if that would be deleted.
 func (d *dropping) checkTable(ctx context.Context, name string) (deleted string, _ error) {
-	table, err := d.queries.Declaration(ctx, name)
+	table, err := d.queries.Tables.Declaration(ctx, name)
 	if table == nil {
 		return "", err
 	}
@@ -148,11 +148,11 @@ func (d *dropping) checkTable(ctx context.Context, name string) (deleted string,
 func (d *dropping) dependents(ctx context.Context, o object, topic string) (list []object, err error) {
 	var readers []string
 	if o.kind == sql.KindMaterializedView {
-		readers, err = d.queries.Readers(o.name)
+		readers, err = d.queries.Dependencies.Readers(o.name)
 	} else if topic != "" {
-		readers, err = d.queries.TopicReaders([]string{topic})
+		readers, err = d.queries.Dependencies.TopicReaders([]string{topic})
 	}
-	for _, name := range append(readers, d.queries.QueriesNaming(o.name)...) {
+	for _, name := range append(readers, d.queries.Dependencies.QueriesNaming(o.name)...) {
 		list = append(list, object{sql.KindMaterializedView, name})
 	}
 	word := sqltext.LastWord(o.name)
@@ -167,7 +167,7 @@ func (d *dropping) dependents(ctx context.Context, o object, topic string) (list
 
 // names reports whether a view names an object. A view that no longer works names what comes before its error.
 func (d *dropping) names(ctx context.Context, view *sqltable.Definition, o object) bool {
-	s, err := sql.ParseSelect(d.queries.Explicit(ctx, view).Select)
+	s, err := sql.ParseSelect(d.queries.SQL.Explicit(ctx, view).Select)
 	if err != nil || ctx.Err() != nil {
 		return false
 	}

@@ -14,7 +14,7 @@ import (
 // called after the tables have been read, so that it cannot contradict the answer.
 func (e *execution) explainEmptyViews(ctx context.Context, tables []snapshot.Table, notices *snapshot.Notices) {
 	for _, t := range tables {
-		if e.writes || t.Kind != sqltable.Query || e.queries.Snapshots().HasWritten(t.Writer) {
+		if e.writes || t.Kind != sqltable.Query || e.queries.Snapshots.HasWritten(t.Writer) {
 			continue
 		}
 		// A notice that the view is stale, paused or behind has the cause already.
@@ -25,7 +25,7 @@ func (e *execution) explainEmptyViews(ctx context.Context, tables []snapshot.Tab
 		if slices.ContainsFunc(*notices, hasCause) {
 			continue
 		}
-		if why := e.queries.WhyNoRows(ctx, t.Writer.Name); why != nil {
+		if why := e.queries.Status.WhyNoRows(ctx, t.Writer.Name); why != nil {
 			*notices = append(*notices, view+"is empty: "+why.Message+"; "+why.Advice)
 		}
 	}

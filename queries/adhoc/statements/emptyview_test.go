@@ -84,7 +84,7 @@ func TestAdviceDeclaresATopic(t *testing.T) {
 	n := start(t, Limits{})
 	n.produce("in", nil, `{"v": 1}`)
 	n.want(`CREATE MATERIALIZED VIEW m AS SELECT sum(v) FROM "in"; TABLE m`, "1")
-	q, err := n.manager.Query(t.Context(), "m")
+	q, err := n.manager.SQL.Query(t.Context(), "m")
 	if err != nil {
 		t.Fatal(err)
 	}

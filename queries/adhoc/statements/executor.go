@@ -186,7 +186,7 @@ func (x *Executor) do(
 }
 
 func (e *execution) beginStatement(ctx context.Context, text string) error {
-	err := cmp.Or(ctx.Err(), e.queries.Snapshots().AwaitCatalogue(ctx))
+	err := cmp.Or(ctx.Err(), e.queries.Snapshots.AwaitCatalogue(ctx))
 	e.now, e.statement, e.system, e.writes, e.target = e.config.Clock(), text, nil, false, nil
 	e.current, e.sought = nil, nil
 	e.systemRows.Release()

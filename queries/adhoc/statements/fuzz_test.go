@@ -35,10 +35,10 @@ func FuzzPlan(f *testing.F) {
 			return
 		}
 		for _, once := range []bool{true, false} {
-			catalog := n.manager.Tables(t.Context(), once)
+			catalog := n.manager.SQL.Tables(t.Context(), once)
 			q, err := sql.Bind(s, sql.Options{Catalog: catalog, Once: once})
 			if err == nil {
-				_, err = n.manager.CompileSQL(t.Context(), catalog, q)
+				_, err = n.manager.SQL.CompileSQL(t.Context(), catalog, q)
 			}
 			if hasState(err, sqlstate.InternalError) ||
 				err != nil && sqlstate.As(err) == nil && fault.KindOf(err) == fault.Internal {

@@ -70,7 +70,7 @@ func AudienceOf(g Guard, m *manage.Manager) *status.Audience {
 		return nil
 	}
 	return &status.Audience{
-		Touched:     m.Touched,
+		Touched:     m.Dependencies.Touched,
 		CoversQuery: func(t authz.Touched) bool { return g.CheckTouched("", t) == nil },
 		CoversName:  func(name string) bool { return g.Allows(Read, name) || g.Allows(Write, name) },
 	}

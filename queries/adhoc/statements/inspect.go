@@ -38,8 +38,8 @@ func (r *relations) inspect(view pgcatalog.LeatView, rows pgcatalog.Listing) err
 	}
 	in := &inspection{relations: r, rows: rows, audience: r.audience()}
 	// As in List, what cannot be decoded is left out.
-	in.continuous, _ = r.queries.Queries(r.ctx)
-	in.declared, _ = r.queries.Declarations(r.ctx)
+	in.continuous, _ = r.queries.SQL.Queries(r.ctx)
+	in.declared, _ = r.queries.Tables.Declarations(r.ctx)
 	in.continuous = slices.DeleteFunc(in.continuous, func(q *catalogue.Query) bool { return !rows.Needs(q.Name) })
 	in.declared = slices.DeleteFunc(in.declared, func(d *sqltable.Definition) bool { return !rows.Needs(d.Name) })
 	switch view {
@@ -68,7 +68,7 @@ func (in *inspection) objects() (err error) {
 			err = in.rows.Add(map[string]any{"name": name, "kind": kind, "definition": definition})
 		}
 	}
-	kinds := in.queries.TableKinds(in.ctx)
+	kinds := in.queries.Tables.TableKinds(in.ctx)
 	for _, name := range slices.Sorted(maps.Keys(kinds)) {
 		switch {
 		case !in.rows.Needs(name):
@@ -114,8 +114,8 @@ func (in *inspection) dependencies() error {
 // readsOfDeclared returns nil for a view that the client cannot read now.
 func (in *inspection) readsOfDeclared(d *sqltable.Definition) []string {
 	if d.Kind == sqltable.View {
-		tables := in.queries.Tables(in.ctx, true)
-		if q := in.bindStored(in.queries.Explicit(in.ctx, d).Select, tables); q != nil {
+		tables := in.queries.SQL.Tables(in.ctx, true)
+		if q := in.bindStored(in.queries.SQL.Explicit(in.ctx, d).Select, tables); q != nil {
 			return namedTables(q, tables)
 		}
 	} else if d.Topic != d.Name {
@@ -164,7 +164,7 @@ func namedTables(q *sql.Query, tables *sqltable.Catalog) (names []string) {
 }
 
 func (in *inspection) status(q *catalogue.Query) error {
-	s := in.queries.Listed(in.ctx, q)
+	s := in.queries.Status.Listed(in.ctx, q)
 	var lag int64
 	var watermark any
 	for _, p := range s.Partitions {
@@ -173,7 +173,7 @@ func (in *inspection) status(q *catalogue.Query) error {
 			watermark = timestampOf(*p.Watermark)
 		}
 	}
-	why := sync.OnceValue(func() *monitor.Wait { return in.audience.Wait(in.queries.WhyNoRows(in.ctx, q.Name)) })
+	why := sync.OnceValue(func() *monitor.Wait { return in.audience.Wait(in.queries.Status.WhyNoRows(in.ctx, q.Name)) })
 	ofWait := func(text func(*monitor.Wait) string) func() any {
 		return func() any {
 			if why() == nil {
@@ -212,7 +212,7 @@ func (in *inspection) rejects(q *catalogue.Query, of logs.Log) error {
 			}
 		}
 	}
-	return in.queries.NewestRejects(q, of, maxRejects, func(r *logs.Reject) error {
+	return in.queries.Logs.NewestRejects(q, of, maxRejects, func(r *logs.Reject) error {
 		if of == logs.Late {
 			r.Reason = fmt.Sprintf("its event time is %s, and the watermark had reached %s",
 				spec.InstantText(r.EventTime), spec.InstantText(r.Watermark))

@@ -31,7 +31,7 @@ func TestObjectsAndDependencies(t *testing.T) {
 
 func (n *node) create(spec string) {
 	n.t.Helper()
-	if _, _, _, err := n.manager.Create(n.t.Context(), []byte(spec)); err != nil {
+	if _, _, _, err := n.manager.Changes.Create(n.t.Context(), []byte(spec)); err != nil {
 		n.t.Fatal(err)
 	}
 }
@@ -51,7 +51,7 @@ func TestStatusAndRejects(t *testing.T) {
 		`its event time is 2020-01-01T00:00:00Z, and the watermark had reached 2020-01-03T00:00:00Z`)
 	n.want(`SELECT name, topic, record_offset, record, reason ~ 'by zero' FROM leat_catalog.dead_letters ORDER BY name`,
 		`above|copy|1|{"v":0}|t; copy|t|2|caf\xe9\x00é|f; m|t|2|caf\xe9\x00é|f`)
-	if err := n.manager.Pause(t.Context(), "m"); err != nil {
+	if err := n.manager.Changes.Pause(t.Context(), "m"); err != nil {
 		t.Fatal(err)
 	}
 	n.want(`SELECT state, reason FROM leat_catalog.status WHERE name = 'm'`, "paused|paused")

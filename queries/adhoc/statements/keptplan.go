@@ -110,9 +110,9 @@ func (k *keptPlan) holds(ctx context.Context, e *execution) bool {
 	}
 	// The columns of a query with SQL depend on no sample. Only a topic with its name could take its place unnoticed.
 	if k.named && table.Kind == sqltable.Query && table.Writer.HasSQL {
-		k.guard, k.changed = e.Guard, e.queries.Snapshots().CatalogueChanged()
+		k.guard, k.changed = e.Guard, e.queries.Snapshots.CatalogueChanged()
 	}
-	return k.catalog.HoldsIn(e.queries.Tables(ctx, true))
+	return k.catalog.HoldsIn(e.queries.SQL.Tables(ctx, true))
 }
 
 // release lets go of the values of an execution, which may be large.
@@ -141,7 +141,7 @@ func (k *keptPlan) answer(ctx context.Context, e *execution) (tag string, err er
 	} else if err != nil {
 		return "", err
 	}
-	rows, found, err := e.queries.Snapshots().Lookup(ctx, table, nil)
+	rows, found, err := e.queries.Snapshots.Lookup(ctx, table, nil)
 	if err != nil || !found || len(rows.Bytes) > maxKeptRowBytes {
 		return "", nil
 	}

@@ -43,7 +43,7 @@ func move(k int) string {
 func (n *node) gapsOf() (gaps []string, rows int) {
 	n.t.Helper()
 	for offset := log.Offset(0); ; {
-		page, err := fetchtest.Results(n.manager, "audit", offset, 1000)
+		page, err := fetchtest.Results(n.manager.Logs, "audit", offset, 1000)
 		if err != nil {
 			n.t.Fatal(err)
 		}
@@ -176,7 +176,7 @@ func TestPausedViewStopsOnlyItsReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, txn := start(t, Limits{}), new(Transaction)
 		n.want(books, "0|0")
-		if err := n.manager.Pause(t.Context(), "third"); err != nil {
+		if err := n.manager.Changes.Pause(t.Context(), "third"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -191,14 +191,14 @@ func TestPausedViewStopsOnlyItsReaders(t *testing.T) {
 		txn.End()
 
 		time.Sleep(time.Minute)
-		status, err := n.manager.Get(t.Context(), "audit")
+		status, err := n.manager.Status.Get(t.Context(), "audit")
 		if err != nil || len(status.Waiting) != 1 || !strings.Contains(status.Waiting[0].Message, `query "third"`) {
 			t.Errorf("the reader waits for %+v (%v)", status.Waiting, err)
 		}
 		if pinned := n.bus.Pins(); pinned != 0 {
 			t.Errorf("%d moments are pinned for a paused query", pinned)
 		}
-		if err := n.manager.Resume(t.Context(), "third"); err != nil {
+		if err := n.manager.Changes.Resume(t.Context(), "third"); err != nil {
 			t.Fatal(err)
 		}
 		n.want(`TABLE audit`, "2|0")
@@ -217,7 +217,7 @@ func TestStreamGoesOnWithoutACut(t *testing.T) {
 			CREATE MATERIALIZED VIEW twice AS SELECT id FROM t UNION ALL SELECT id FROM copied;
 			CREATE MATERIALIZED VIEW positive AS SELECT id FROM twice WHERE id > 0;
 			INSERT INTO t VALUES (1); SELECT count(*) FROM positive`, "2")
-		if err := n.manager.Pause(t.Context(), "copied"); err != nil {
+		if err := n.manager.Changes.Pause(t.Context(), "copied"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -225,7 +225,7 @@ func TestStreamGoesOnWithoutACut(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		n.want(`SELECT count(*) FROM positive`, `3; view "copied" lacks the newest changes…`)
 		n.want(`SELECT count(*) FROM twice`, `3; view "copied" lacks the newest changes…`)
-		if err := n.manager.Resume(t.Context(), "copied"); err != nil {
+		if err := n.manager.Changes.Resume(t.Context(), "copied"); err != nil {
 			t.Fatal(err)
 		}
 		n.want(`SELECT count(*), (SELECT count(*) FROM t) FROM twice`, "4|2")

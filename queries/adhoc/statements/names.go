@@ -21,7 +21,7 @@ import (
 // read nor write are passed over.
 func (e *execution) locate(ctx context.Context, o sql.Object) (sql.Object, error) {
 	exists := func(n sql.Name) bool {
-		return e.queries.Tables(authz.WithAccess(ctx, e.checkKnown), true).Has(n)
+		return e.queries.SQL.Tables(authz.WithAccess(ctx, e.checkKnown), true).Has(n)
 	}
 	name, ok := sql.PathOf(e.Settings).Choose(o, exists)
 	if !ok {
@@ -80,11 +80,11 @@ func objectOf(d *sqltable.Definition) object {
 
 // find returns the object with a name. A query and the table over its sink may share one, so a kind is preferred.
 func (e *execution) find(ctx context.Context, name string, preferred sql.ObjectKind) (object, error) {
-	_, unknown := e.queries.Touched(name)
+	_, unknown := e.queries.Dependencies.Touched(name)
 	if unknown != nil && fault.KindOf(unknown) != fault.NotFound {
 		return object{}, unknown
 	}
-	switch d, err := e.queries.Declaration(ctx, name); {
+	switch d, err := e.queries.Tables.Declaration(ctx, name); {
 	case unknown == nil && (d == nil || preferred == sql.KindMaterializedView):
 		return object{sql.KindMaterializedView, name}, nil
 	case d == nil:
@@ -113,7 +113,7 @@ func (e *execution) resolve(ctx context.Context, want object, verb string) (obje
 	o, err := e.find(ctx, want.name, want.kind)
 	if err == nil && o.kind == "" {
 		missing := sqlstate.Errorf(sqlstate.UndefinedTable, "%s does not exist", want)
-		name, ok := sqltable.Match(want.name, e.queries.TableNames(ctx))
+		name, ok := sqltable.Match(want.name, e.queries.Tables.TableNames(ctx))
 		if !ok {
 			return o, cmp.Or[error](ctx.Err(), missing)
 		}

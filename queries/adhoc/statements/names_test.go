@@ -136,7 +136,7 @@ func TestOlderKeepsTheName(t *testing.T) {
 		n.produce(name, nil, `{"v":0}`)
 	}
 	create := func(g Guard, spec string) {
-		if _, _, _, err := n.manager.Create(Limited(t.Context(), g), []byte(spec)); err != nil {
+		if _, _, _, err := n.manager.Changes.Create(Limited(t.Context(), g), []byte(spec)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -158,7 +158,7 @@ func TestOlderKeepsTheName(t *testing.T) {
 	} {
 		n.want(statement, want)
 	}
-	if status, err := n.manager.Get(t.Context(), "first"); status.NameWarning == "" {
+	if status, err := n.manager.Status.Get(t.Context(), "first"); status.NameWarning == "" {
 		t.Errorf("the status has no warning about the name: %v", err)
 	}
 	if err := n.bus.DeleteTopic(t.Context(), "second"); err != nil {

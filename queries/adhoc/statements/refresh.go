@@ -17,10 +17,10 @@ func (e *execution) refresh(ctx context.Context, c *sql.Refresh) error {
 	e.changedNothing()
 	o, err := e.existing(ctx, c.Object, sql.KindMaterializedView, "REFRESH")
 	if err == nil { // the token has to cover the view before it learns anything about its rebuild
-		_, err = e.queries.Resolve(ctx, sqltable.Request{Name: o.name, Kind: sqltable.Query})
+		_, err = e.queries.SQL.Resolve(ctx, sqltable.Request{Name: o.name, Kind: sqltable.Query})
 	}
 	if err == nil {
-		err = e.awaitSwitch(ctx, e.queries.WithWriters(o.name))
+		err = e.awaitSwitch(ctx, e.queries.Changes.WithWriters(o.name))
 	}
 	patience, cancel := e.beforeTimeout(ctx)
 	defer cancel()
@@ -32,7 +32,7 @@ func (e *execution) refresh(ctx context.Context, c *sql.Refresh) error {
 			break
 		}
 		why := strings.Join(notices, "; ")
-		if status, _ := e.queries.Get(ctx, o.name); status.State == "paused" || status.State == "failed" {
+		if status, _ := e.queries.Status.Get(ctx, o.name); status.State == "paused" || status.State == "failed" {
 			return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "%s", why)
 		}
 		select {
@@ -47,7 +47,7 @@ func (e *execution) refresh(ctx context.Context, c *sql.Refresh) error {
 
 // isBehind waits a short time for a materialized view, and reports whether it still lacks earlier writes.
 func (e *execution) isBehind(ctx context.Context, name string, notices *snapshot.Notices) (bool, error) {
-	d, err := e.queries.Resolve(ctx, sqltable.Request{Name: name, Kind: sqltable.Query})
+	d, err := e.queries.SQL.Resolve(ctx, sqltable.Request{Name: name, Kind: sqltable.Query})
 	if err != nil {
 		return false, err
 	}
@@ -56,7 +56,7 @@ func (e *execution) isBehind(ctx context.Context, name string, notices *snapshot
 	if err := e.awaitSources(ctx, tables); err != nil {
 		return false, err
 	}
-	moment, err := e.queries.Snapshots().Await(ctx, tables, patience, notices)
+	moment, err := e.queries.Snapshots.Await(ctx, tables, patience, notices)
 	if hasState(err, sqlstate.SerializationFailure) { // it has just been rebuilt
 		return true, nil
 	}

@@ -18,7 +18,7 @@ import (
 
 // versions returns the ID of the current version of each query, followed by that of its rebuild.
 func (n *node) versions() map[string]string {
-	all, err := n.manager.Queries(n.t.Context())
+	all, err := n.manager.SQL.Queries(n.t.Context())
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -134,14 +134,14 @@ func TestBrokenDependents(t *testing.T) {
 	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW kept AS SELECT v AS w FROM s WHERE v > 5`}, "CREATE VIEW",
 		`materialized view "sums" does not work with the new definition`)
 	n.want(`INSERT INTO s VALUES (2); TABLE sums`, `13; view "sums" is outdated, because it runs with an earlier definition of view "kept"…`)
-	if status, _ := n.manager.Get(t.Context(), "sums"); status.Outdated == "" {
+	if status, _ := n.manager.Status.Get(t.Context(), "sums"); status.Outdated == "" {
 		t.Errorf("the status has only the warnings %q", status.Warnings)
 	}
 	n.want(`CREATE OR REPLACE VIEW kept AS SELECT v FROM s WHERE v > 5; SELECT * FROM sums, pair`, "10|10|1")
-	if err := n.manager.Delete(t.Context(), "twice"); err != nil {
+	if err := n.manager.Changes.Delete(t.Context(), "twice"); err != nil {
 		t.Fatal(err)
 	}
-	if got := n.manager.BrokenViews(t.Context(), "twice"); len(got) != 1 || !strings.Contains(got[0], `view "doubled"`) {
+	if got := n.manager.Changes.BrokenViews(t.Context(), "twice"); len(got) != 1 || !strings.Contains(got[0], `view "doubled"`) {
 		t.Errorf("the warnings are %q", got)
 	}
 }
@@ -213,7 +213,7 @@ func TestFailedRebuild(t *testing.T) {
 		n.wantNamed(Request{SQL: failing}, "55000", `the rebuild of materialized view "apart" has failed`, "division by zero")
 	}
 	n.want(`INSERT INTO s VALUES (12); TABLE apart`, "12")
-	if status, _ := n.manager.Get(t.Context(), "apart"); status.Outdated == "" {
+	if status, _ := n.manager.Status.Get(t.Context(), "apart"); status.Outdated == "" {
 		t.Errorf("the status has only the warnings %q", status.Warnings)
 	}
 	running, _, _ := strings.Cut(n.versions()["apart"], " ")
@@ -252,7 +252,7 @@ func TestDependentKeepsTheLimitsOfItsCreator(t *testing.T) {
 		"CREATE MATERIALIZED VIEW")
 	n.wantRebuilt(`CREATE OR REPLACE VIEW shop.v AS TABLE shop.b`, "CREATE VIEW…", "shop.m")
 	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW shop.v AS TABLE pay`}, "the token that has created it does not cover")
-	if err := n.manager.Restart(t.Context(), "shop.m"); err != nil {
+	if err := n.manager.Changes.Restart(t.Context(), "shop.m"); err != nil {
 		t.Fatal(err)
 	}
 	n.want(`TABLE shop.m`, "2…")

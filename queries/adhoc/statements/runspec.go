@@ -108,7 +108,7 @@ func (r *specRun) execute(ctx context.Context) error {
 		}, &notices)
 	})
 	// If a query was rebuilt during the run, its result log may have appeared empty.
-	if err := cmp.Or(r.queries.Snapshots().CheckVersions(tables), err); err != nil {
+	if err := cmp.Or(r.queries.Snapshots.CheckVersions(tables), err); err != nil {
 		return err
 	}
 	if dead := counts.DeadLettered + counts.FailedPanes; dead > 0 {
@@ -156,10 +156,10 @@ func (r *specRun) compile(ctx context.Context) (*plan.Plan, snapshot.Notices, er
 	if err := cmp.Or(r.Guard.Check(Read, ""), r.Guard.CheckSpec(text, r.queries.SinkKinds())); err != nil {
 		return nil, nil, err
 	}
-	if err := r.queries.Snapshots().AwaitCatalogue(ctx); err != nil {
+	if err := r.queries.Snapshots.AwaitCatalogue(ctx); err != nil {
 		return nil, nil, err
 	}
-	compiled, warnings, err := r.queries.CompileRun(ctx, text)
+	compiled, warnings, err := r.queries.Previews.CompileRun(ctx, text)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -62,7 +62,7 @@ func TestRunSpecOverUnorderedRecords(t *testing.T) {
 		CREATE TABLE p (k text PRIMARY KEY, v int, at timestamptz) WITH (topic = 'prices', event_time = 'at');
 		CREATE TABLE live (k text, v int, at timestamptz) WITH (topic = 'in', event_time = 'at', max_delay = '1s');
 		CREATE MATERIALIZED VIEW totals AS SELECT k, sum(v) AS v FROM e GROUP BY k`, "CREATE MATERIALIZED VIEW…")
-	if _, _, _, err := n.manager.Create(t.Context(), []byte(expand(`{"name":"run","source":{$in}}`))); err != nil {
+	if _, _, _, err := n.manager.Changes.Create(t.Context(), []byte(expand(`{"name":"run","source":{$in}}`))); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ name, spec, sql, want string }{

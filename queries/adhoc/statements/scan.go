@@ -99,9 +99,9 @@ func (q bound) withTimes(tables []snapshot.Table) []snapshot.Table {
 func (e *execution) scanTables(
 	ctx context.Context, q bound, tables []snapshot.Table, out *output, notices *snapshot.Notices,
 ) error {
-	plan, err := e.queries.CompileSQL(ctx, q.catalog, q.Query)
+	plan, err := e.queries.SQL.CompileSQL(ctx, q.catalog, q.Query)
 	// The plan reads the present versions of queries, which have to be those that the statement has been bound to.
-	if err := cmp.Or(e.queries.Snapshots().CheckVersions(tables), sqltable.ErrorOf(err)); err != nil {
+	if err := cmp.Or(e.queries.Snapshots.CheckVersions(tables), sqltable.ErrorOf(err)); err != nil {
 		return err
 	}
 	run := snapshot.Run{
@@ -120,7 +120,7 @@ func (e *execution) scanTables(
 func (e *execution) scanLeading(
 	ctx context.Context, run snapshot.Run, l *logical.Leading, out *output, notices *snapshot.Notices,
 ) (found bool, _ error) {
-	ranges, err := e.queries.Snapshots().LeadingRanges(ctx, run, l)
+	ranges, err := e.queries.Snapshots.LeadingRanges(ctx, run, l)
 	if err != nil {
 		return false, err
 	}

@@ -18,7 +18,7 @@ func (e *execution) createSchema(ctx context.Context, c *sql.CreateSchema) error
 	}
 	err := sqlstate.Errorf(sqlstate.DuplicateSchema, "schema %q already exists", c.Name)
 	if !sqlcatalog.IsBuiltIn(c.Name) { // a token with any prefix may say that such a schema has to exist
-		failure := e.queries.CreateSchema(ctx, c.Name)
+		failure := e.queries.Tables.CreateSchema(ctx, c.Name)
 		if !hasState(failure, sqlstate.DuplicateSchema) {
 			return failure
 		}
@@ -36,8 +36,8 @@ func (e *execution) createSchema(ctx context.Context, c *sql.CreateSchema) error
 // dropSchemas executes DROP SCHEMA. CASCADE drops only what DROP can, so topics and the tables of sources stay.
 func (e *execution) dropSchemas(ctx context.Context, c *sql.DropSchema) error {
 	d, err := e.newDropping(ctx, c.Cascade)
-	marked, other := e.queries.Schemas(ctx)
-	all, third := e.queries.Queries(ctx)
+	marked, other := e.queries.Tables.Schemas(ctx)
+	all, third := e.queries.SQL.Queries(ctx)
 	if err := cmp.Or(err, other, third); err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (e *execution) dropSchemas(ctx context.Context, c *sql.DropSchema) error {
 		err = d.dropOrdered(ctx)
 	}
 	for i := 0; i < len(schemas) && err == nil; i++ {
-		err = e.queries.DropSchema(ctx, schemas[i])
+		err = e.queries.Tables.DropSchema(ctx, schemas[i])
 		if left := e.tablesIn(ctx, schemas[i]); len(left) > 0 {
 			e.notify("DROP removes neither topics that CREATE TABLE has not made nor the tables of sources, so the schema " +
 				"keeps " + spec.QuotedList(left[:min(len(left), maxListed)]))
@@ -102,7 +102,7 @@ func (e *execution) checkDroppable(ctx context.Context, schema string, marked, c
 }
 
 func (e *execution) tablesIn(ctx context.Context, schema string) []string {
-	return slices.DeleteFunc(e.queries.TableNames(ctx), func(name string) bool {
+	return slices.DeleteFunc(e.queries.Tables.TableNames(ctx), func(name string) bool {
 		return !strings.HasPrefix(name, schema+".")
 	})
 }

@@ -61,7 +61,7 @@ func (e *execution) bindWith(ctx context.Context, s *sql.Select, o sql.Options) 
 
 // bindNow is like bindWith, but does not wait for sources.
 func (e *execution) bindNow(ctx context.Context, s *sql.Select, o sql.Options) (bound, error) {
-	catalog := e.queries.Tables(ctx, true)
+	catalog := e.queries.SQL.Tables(ctx, true)
 	o.Catalog, o.System, o.Once, o.Now = catalog, e.systemCatalog(ctx), true, e.now
 	o.Params, o.Describe, o.Path, o.Target = e.Params, e.described, sql.PathOf(e.Settings), e.target
 	o.Settings, o.Subscribes = e.Settings, e.Settings != nil && o.Assign == nil && o.Written == nil
@@ -117,7 +117,7 @@ const maxBindings = 16
 
 // isReplaced reports whether a view that a SELECT reads has been rebuilt since it was bound.
 func (e *execution) isReplaced(q bound) bool {
-	return hasState(e.queries.Snapshots().CheckVersions(q.tables()), sqlstate.SerializationFailure)
+	return hasState(e.queries.Snapshots.CheckVersions(q.tables()), sqlstate.SerializationFailure)
 }
 
 var errLabelsChanged = sqlstate.Errorf(sqlstate.SerializationFailure,
@@ -166,7 +166,7 @@ func (e *execution) await(
 		return snapshot.Moment{}, err
 	}
 	patience := snapshot.Patience{Most: e.patience(), Writes: e.writes, Populated: true, Past: e.keptMoment().IsChosen()}
-	return e.queries.Snapshots().Await(ctx, tables, patience, notices)
+	return e.queries.Snapshots.Await(ctx, tables, patience, notices)
 }
 
 // patience returns how long a statement waits for its tables.
@@ -259,7 +259,7 @@ func (e *execution) compute(
 		if s.Table == nil {
 			return newProjection(ctx, s).add(out)
 		}
-		switch rows, found, err := e.queries.Snapshots().Lookup(ctx, tables[0], q.moment); {
+		switch rows, found, err := e.queries.Snapshots.Lookup(ctx, tables[0], q.moment); {
 		case err != nil:
 			return err
 		case found:
@@ -292,7 +292,7 @@ func (e *execution) compute(
 
 // runPlan runs the plan of a statement, within an attempt of its task. It waits for the copy or backfill of a table.
 func (e *execution) runPlan(ctx context.Context, run snapshot.Run, notices *snapshot.Notices) error {
-	reader, until := e.queries.Snapshots(), time.Now().Add(e.patience())
+	reader, until := e.queries.Snapshots, time.Now().Add(e.patience())
 	e.analysis.watch(&run)
 	for {
 		run.Alone = e.task.MayRunParallel()

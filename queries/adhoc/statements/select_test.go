@@ -34,7 +34,7 @@ func TestSelectSeesEarlierWrites(t *testing.T) {
 		hasty := newNode(t, n.bus.Bus, Limits{Wait: time.Millisecond})
 		hasty.want(`DELETE FROM t; TABLE b`, `4; view "…`)
 		n.want(`TABLE b`, "NULL")
-		if err := n.manager.Pause(t.Context(), "a"); err != nil {
+		if err := n.manager.Changes.Pause(t.Context(), "a"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -226,7 +226,7 @@ func TestViewsSayWhatTheyHaveLeftOut(t *testing.T) {
 		`1; view "b" has left out late rows (1 …`)
 	n.want(`CREATE MATERIALIZED VIEW c AS TABLE a; CREATE MATERIALIZED VIEW d AS TABLE c; TABLE d`,
 		`2; view "a" has left out rows with errors (1 …`)
-	if err := n.manager.Pause(t.Context(), "a"); err != nil {
+	if err := n.manager.Changes.Pause(t.Context(), "a"); err != nil {
 		t.Fatal(err)
 	}
 	got, err := n.outcome(t.Context(), Request{SQL: `INSERT INTO t VALUES ('2020-01-04', 1); TABLE a`})

@@ -48,7 +48,7 @@ func (e *execution) statementOf(ctx context.Context, c *sql.ShowCreate) (name, t
 		text, err = e.statementOfQuery(ctx, o.name)
 		return o.name, text, err
 	}
-	d, err := e.queries.Declaration(ctx, o.name)
+	d, err := e.queries.Tables.Declaration(ctx, o.name)
 	if d == nil {
 		return "", "", cmp.Or(err, error(sqltable.Unknown(o.name, nil)))
 	}
@@ -57,7 +57,7 @@ func (e *execution) statementOf(ctx context.Context, c *sql.ShowCreate) (name, t
 
 func (e *execution) statementOfDeclared(ctx context.Context, d *sqltable.Definition) string {
 	if d.Kind == sqltable.View {
-		return e.queries.Explicit(ctx, d).CreateView()
+		return e.queries.SQL.Explicit(ctx, d).CreateView()
 	}
 	topic, _ := e.config.Log.Topic(d.Topic)
 	return d.CreateTable(topic.Partitions)
@@ -68,7 +68,7 @@ func (e *execution) statementOfTopic(ctx context.Context, o sql.Object) (name, t
 	if o, err = e.locate(ctx, o); err != nil {
 		return "", "", err
 	}
-	d, err := e.queries.Resolve(ctx, sqltable.Request{Name: sqltable.NameOf(o.Name)})
+	d, err := e.queries.SQL.Resolve(ctx, sqltable.Request{Name: sqltable.NameOf(o.Name)})
 	if err != nil {
 		return "", "", err
 	}
@@ -82,13 +82,13 @@ func (e *execution) statementOfTopic(ctx context.Context, o sql.Object) (name, t
 }
 
 func (e *execution) statementOfQuery(ctx context.Context, name string) (string, error) {
-	q, err := e.queries.Query(ctx, name)
+	q, err := e.queries.SQL.Query(ctx, name)
 	if err != nil {
 		return "", err
 	}
 	v := cmp.Or(q.Rebuild, q)
 	if v.Sinks != nil || v.Unreadable != nil { // the address of a sink may be a secret, which dashboards must not get
-		if _, err := e.queries.Query(Limited(ctx, e.definer), name); err != nil {
+		if _, err := e.queries.SQL.Query(Limited(ctx, e.definer), name); err != nil {
 			return "", err
 		}
 	}

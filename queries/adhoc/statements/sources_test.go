@@ -243,7 +243,7 @@ func TestPreviewSaysThatATableIsIncomplete(t *testing.T) {
 		t.Helper()
 		s.commit()
 		for _, sql := range []string{`SELECT sum(v) FROM shop.t`, `SELECT v FROM e JOIN as_of(shop.t, e.at) t USING (k)`} {
-			preview, err := s.manager.Preview(t.Context(), fmt.Appendf(nil, `{"name":"p","sql":%q}`, sql), 100, 10)
+			preview, err := s.manager.Previews.Preview(t.Context(), fmt.Appendf(nil, `{"name":"p","sql":%q}`, sql), 100, 10)
 			if err != nil || strings.Contains(strings.Join(preview.Gaps, "\n"), "whole table") != want {
 				t.Errorf("the preview of %s has the gaps %q and the error %v", sql, preview.Gaps, err)
 			}
@@ -411,7 +411,7 @@ func TestViewFollowsAMigration(t *testing.T) {
 					`{"name":"passed","source":{"topic":"shop.t","table":true}}`,
 					`{"name":"again","source":{"query":"passed"}}`,
 				} {
-					_, _, _, err := s.manager.Create(t.Context(), []byte(text))
+					_, _, _, err := s.manager.Changes.Create(t.Context(), []byte(text))
 					s.check(err)
 				}
 				s.want(`CREATE MATERIALIZED VIEW keys AS SELECT sum(k) FROM shop.t; SELECT sum(w) FROM again`, "30")
@@ -450,7 +450,7 @@ func TestViewFollowsAMigrationWithoutResults(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := startShop(t)
 				s.fill("w")
-				_, _, _, err := s.manager.Create(t.Context(), []byte(`{"name":"q",`+members+`}`))
+				_, _, _, err := s.manager.Changes.Create(t.Context(), []byte(`{"name":"q",`+members+`}`))
 				s.check(err)
 				s.want(`SELECT count(*) FROM q`, "0…")
 				s.config.Sources = awaitFunc(func(context.Context) error { return nil })

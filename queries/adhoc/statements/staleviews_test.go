@@ -15,7 +15,7 @@ func TestStaleViewsAnswerAtOnce(t *testing.T) {
 		"backfill":       func(s *shop) { s.describe(tableT, store.Following, "v", "v") },
 		"second copy":    func(s *shop) { s.describe(tableT, store.Copying, "v") },
 		"stopped table":  func(s *shop) { s.describe(tableT, store.Stopped, "v") },
-		"paused query":   func(s *shop) { s.check(s.manager.Pause(s.t.Context(), "m")) },
+		"paused query":   func(s *shop) { s.check(s.manager.Changes.Pause(s.t.Context(), "m")) },
 		"stopped table of a paused source": func(s *shop) {
 			s.describe(tableT, store.Stopped, "v")
 			s.paused.Store(true)
@@ -71,14 +71,14 @@ func TestResumedViewIsAwaited(t *testing.T) {
 		s.fill("v")
 		s.want(`CREATE MATERIALIZED VIEW m AS SELECT sum(v) FROM shop.t; TABLE m`, "30")
 		resumeAfter := func(v int, commitTime time.Duration) {
-			s.check(s.manager.Pause(t.Context(), "m"))
+			s.check(s.manager.Changes.Pause(t.Context(), "m"))
 			synctest.Wait()
 			s.bus.SetTime(time.Now().UnixMilli())
 			s.put(tableT, 1, "v", v)
 			s.commit()
 			time.Sleep(time.Minute)
 			s.bus.commitTime.Store(int64(commitTime))
-			s.check(s.manager.Resume(t.Context(), "m"))
+			s.check(s.manager.Changes.Resume(t.Context(), "m"))
 		}
 		resumeAfter(11, 20*time.Millisecond)
 		s.wantAfter(0, time.Second, `TABLE m`, "31…")
@@ -115,7 +115,7 @@ func TestPausedViewDoesNotWaitForItsInputs(t *testing.T) {
 		n.want(`CREATE TABLE t (k int PRIMARY KEY);
 			CREATE MATERIALIZED VIEW a WITH (emit = '{"changes": {"every": "3s"}}') AS SELECT count(*) n FROM t;
 			CREATE MATERIALIZED VIEW b AS SELECT sum(n) FROM a; TABLE b`, "0")
-		if err := n.manager.Pause(t.Context(), "b"); err != nil {
+		if err := n.manager.Changes.Pause(t.Context(), "b"); err != nil {
 			t.Fatal(err)
 		}
 		n.wantAtOnce(`INSERT INTO t VALUES (1); TABLE b`, `0; view "a" lacks the newest changes…`)
@@ -132,7 +132,7 @@ func TestPauseEndsTheWaitForAViewOfASource(t *testing.T) {
 		s.put(tableT, 1, "v", 11)
 		s.commit()
 		paused := make(chan error, 1)
-		time.AfterFunc(time.Second, func() { paused <- s.manager.Pause(t.Context(), "m") })
+		time.AfterFunc(time.Second, func() { paused <- s.manager.Changes.Pause(t.Context(), "m") })
 		s.wantAfter(time.Second, 2*time.Second, `TABLE m`, `30; view "m" is stale…`)
 		s.check(<-paused)
 	})
@@ -146,7 +146,7 @@ func TestPauseEndsTheWaitForAViewOfATable(t *testing.T) {
 			CREATE MATERIALIZED VIEW m WITH (emit = '{"changes": {"every": "4s"}}') AS SELECT count(*) FROM t;
 			TABLE m`, "0")
 		paused := make(chan error, 1)
-		time.AfterFunc(time.Second, func() { paused <- n.manager.Pause(t.Context(), "m") })
+		time.AfterFunc(time.Second, func() { paused <- n.manager.Changes.Pause(t.Context(), "m") })
 		n.wantAfter(time.Second, 2*time.Second, `INSERT INTO t VALUES (1); TABLE m`,
 			`0; view "m" lacks the newest changes, because its query is paused…`)
 		if err := <-paused; err != nil {
@@ -166,9 +166,9 @@ func TestViewWithoutAResultIsNotShown(t *testing.T) {
 		for _, script := range []string{`SELECT count(*) FROM m`, `SELECT v FROM m WHERE k = 1`, `TABLE reader`} {
 			s.other.wantAfter(5*time.Second, 6*time.Second, script, "55000")
 		}
-		s.check(s.manager.Pause(t.Context(), "m"))
+		s.check(s.manager.Changes.Pause(t.Context(), "m"))
 		s.wantAtOnce(`TABLE reader`, `SELECT 0; view "m" lacks the newest changes, because its query is paused…`)
-		s.check(s.manager.Resume(t.Context(), "m"))
+		s.check(s.manager.Changes.Resume(t.Context(), "m"))
 		s.fill("v")
 		s.want(`SELECT sum(v) FROM reader`, "30")
 	})

@@ -65,7 +65,7 @@ func (e *execution) subscribe(ctx context.Context, statement *sql.Select, q boun
 		table: table, project: newProjection(ctx, q.Simple()), out: newOutput(q.Query, to.Row, heldRows{}), pending: true,
 	}
 	changes.ExpectColumns(table.Writer, s.project.paths)
-	s.warn = func() { e.notify(told.News(e.queries.Caveats(table.Name))...) }
+	s.warn = func() { e.notify(told.News(e.queries.Snapshots.Caveats(table.Name))...) }
 	s.learnLabels = func() (err error) {
 		if q.checkLabels() == nil {
 			return nil
@@ -76,9 +76,9 @@ func (e *execution) subscribe(ctx context.Context, statement *sql.Select, q boun
 		return err
 	}
 	// follow has reported any cause but an outage.
-	for wasStale := e.queries.Stale(table.Name) != nil && e.queries.Outage(table.Name) == nil; err == nil; {
-		s.outageChanged = e.queries.OutageChanged()
-		stale := e.queries.Stale(table.Name)
+	for wasStale := e.queries.Status.Stale(table.Name) != nil && e.queries.Status.Outage(table.Name) == nil; err == nil; {
+		s.outageChanged = e.queries.Status.OutageChanged()
+		stale := e.queries.Status.Stale(table.Name)
 		if stale != nil && !wasStale {
 			e.notify("the view is stale: " + stale.Message + "; " + stale.Advice)
 		} else if stale == nil && wasStale {
@@ -121,7 +121,7 @@ func (e *execution) confirmQuiet(ctx context.Context, table *sqltable.Definition
 	ctx, cancel := context.WithTimeout(ctx, heartbeat)
 	defer cancel()
 	tables := []snapshot.Table{{Definition: table}}
-	_, err := e.queries.Snapshots().Await(ctx, tables, snapshot.Patience{}, &snapshot.Notices{})
+	_, err := e.queries.Snapshots.Await(ctx, tables, snapshot.Patience{}, &snapshot.Notices{})
 	return err
 }
 
@@ -133,14 +133,14 @@ func (e *execution) follow(
 	defer cancel()
 	var notices snapshot.Notices
 	tables := []snapshot.Table{{Definition: table}}
-	if _, err := e.queries.Snapshots().Await(ctx, tables, snapshot.Patience{Most: e.patience()}, &notices); err != nil {
+	if _, err := e.queries.Snapshots.Await(ctx, tables, snapshot.Patience{Most: e.patience()}, &notices); err != nil {
 		return nil, err
 	}
 	e.notify(notices...)
-	told.News(slices.DeleteFunc(e.queries.Caveats(table.Name), func(c monitor.Caveat) bool {
+	told.News(slices.DeleteFunc(e.queries.Snapshots.Caveats(table.Name), func(c monitor.Caveat) bool {
 		return !slices.Contains(notices, c.Message)
 	}))
-	return e.queries.FollowView(ctx, table.Name, view.Order{}, offset)
+	return e.queries.Views.FollowView(ctx, table.Name, view.Order{}, offset)
 }
 
 // round passes on the changes up to the next moment at which the rows are consistent, and waits for more.

@@ -32,7 +32,7 @@ func (n *node) follow(offset string) follower {
 	}
 	f := follower{cursor: n.Open(n.t.Context(), Request{Settings: settings.New("ada", "leat", 1)}, &Prepared{Statement: parsed[0]})}
 	n.t.Cleanup(f.cursor.Close)
-	if f.view, err = n.manager.FollowView(n.t.Context(), "v", view.Order{}, offset); view.IsGone(err) {
+	if f.view, err = n.manager.Views.FollowView(n.t.Context(), "v", view.Order{}, offset); view.IsGone(err) {
 		f.view = nil
 	} else if err != nil {
 		n.t.Fatal(err)
@@ -98,9 +98,9 @@ func TestSubscriptionsAfterAChange(t *testing.T) {
 			var err error
 			switch c.change {
 			case "edit":
-				_, warnings, _, err = n.manager.Edit(t.Context(), spec)
+				_, warnings, _, err = n.manager.Changes.Edit(t.Context(), spec)
 			case "rebuild":
-				_, _, _, err = n.manager.Rebuild(t.Context(), spec)
+				_, _, _, err = n.manager.Changes.Rebuild(t.Context(), spec)
 			default:
 				_, err = n.Run(t.Context(), Request{SQL: "DROP MATERIALIZED VIEW v; CREATE MATERIALIZED VIEW v AS " + changed})
 			}
@@ -136,7 +136,7 @@ func TestSubscriptionIgnoresColumnsThatItDoesNotRead(t *testing.T) {
 			ended <- n.ExecutePrepared(t.Context(), r, &Prepared{Statement: parsed[0]}, rowStream(func() {}))
 		}()
 		time.Sleep(time.Second) // of the bubble
-		_, _, _, err = n.manager.Edit(t.Context(), []byte(`{"name":"v","sql":"SELECT k, count(*) AS m FROM s GROUP BY k"}`))
+		_, _, _, err = n.manager.Changes.Edit(t.Context(), []byte(`{"name":"v","sql":"SELECT k, count(*) AS m FROM s GROUP BY k"}`))
 		n.want(`INSERT INTO s VALUES (2), (3)`, "INSERT 0 2")
 		if failure := <-ended; err != nil || failure != nil {
 			t.Errorf("the edit returns %v, and the subscription %v", err, failure)

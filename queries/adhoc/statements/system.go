@@ -46,7 +46,7 @@ type relations struct {
 // List implements pgcatalog.Source.
 func (r *relations) List() (list []pgcatalog.Entry) {
 	kinds := map[sqltable.Kind]pgcatalog.Kind{sqltable.View: pgcatalog.View, sqltable.Query: pgcatalog.MaterializedView}
-	tables, declared := r.queries.KindsAndDeclarations(r.ctx) // what cannot be read is left out
+	tables, declared := r.queries.Tables.KindsAndDeclarations(r.ctx) // what cannot be read is left out
 	keyNames := map[string]string{}
 	for _, d := range declared {
 		keyNames[d.Name] = d.KeyName
@@ -63,20 +63,20 @@ func (r *relations) List() (list []pgcatalog.Entry) {
 
 // Schemas implements pgcatalog.Source.
 func (r *relations) Schemas() []string {
-	names, _ := r.queries.Schemas(r.ctx) // as in List, what cannot be read is left out
+	names, _ := r.queries.Tables.Schemas(r.ctx) // as in List, what cannot be read is left out
 	return names
 }
 
 // Describe implements pgcatalog.Source. A SELECT from the relation reports the errors that it ignores.
 func (r *relations) Describe(entry pgcatalog.Entry) pgcatalog.Details {
-	tables := r.queries.Tables(r.ctx, true)
+	tables := r.queries.SQL.Tables(r.ctx, true)
 	t, err := tables.Table(sql.Name{Table: entry.Name})
 	if err != nil {
 		return pgcatalog.Details{}
 	}
 	d := tables.Definition(t)
 	if d.Kind == sqltable.View {
-		d = r.queries.Explicit(r.ctx, d)
+		d = r.queries.SQL.Explicit(r.ctx, d)
 		return pgcatalog.Details{
 			Columns: r.columnsOfView(d, tables), Definition: func() string { return definitionOfView(d) },
 		}

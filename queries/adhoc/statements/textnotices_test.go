@@ -63,7 +63,7 @@ func TestTypesThatAreReadAsTextGetNotices(t *testing.T) {
 	t.Parallel()
 	s := startShop(t)
 	s.describeTickets(true)
-	_, _, _, err := s.manager.Create(t.Context(), []byte(`{"name":"t","source":{"topic":"shop.t","table":true}}`))
+	_, _, _, err := s.manager.Changes.Create(t.Context(), []byte(`{"name":"t","source":{"topic":"shop.t","table":true}}`))
 	s.check(err)
 	for column, statements := range map[string][]string{
 		"": {
@@ -130,7 +130,7 @@ func TestTextNoticesReachAllStatements(t *testing.T) {
 	t.Parallel()
 	s := startShop(t)
 	s.describeTickets(true)
-	_, _, _, err := s.manager.Create(t.Context(), []byte(`{"name":"spec","source":{"topic":"shop.t","table":true}}`))
+	_, _, _, err := s.manager.Changes.Create(t.Context(), []byte(`{"name":"spec","source":{"topic":"shop.t","table":true}}`))
 	s.check(err)
 	for _, c := range [][2]string{
 		{`CREATE VIEW v AS SELECT k, level AS l FROM shop.t; TABLE v`, ""},
@@ -181,7 +181,7 @@ func TestTextWarningsInTheStatus(t *testing.T) {
 		CREATE MATERIALIZED VIEW reader AS SELECT min(name) FROM m`, "CREATE MATERIALIZED VIEW")
 	s.describeTickets(true)
 	for view, want := range map[string]int{"m": 0, "direct": 1, "reader": 1} {
-		status, err := s.other.manager.Get(t.Context(), view)
+		status, err := s.other.manager.Status.Get(t.Context(), view)
 		s.check(err)
 		if strings.Count(strings.Join(status.Warnings, "\n"), `column "name" of "shop.t" has the collation "de"`) != want {
 			t.Errorf("the warnings of %s are %q, want %d about the collation", view, status.Warnings, want)

@@ -23,7 +23,7 @@ func TestSelectDoesNotWaitForATurn(t *testing.T) {
 				c.Leaders, c.Nodes, c.NodeName, c.Owner = fakebus.NodeLeaders(name), cluster, name, name
 				c.CommitRate, c.Options.QuietInterval = 2, 5*time.Second
 			})
-			nodes, cluster.Wake[name] = append(nodes, n), n.manager.WakeJob
+			nodes, cluster.Wake[name] = append(nodes, n), n.manager.Runner.WakeJob
 		}
 		for _, n := range nodes {
 			n.run()
@@ -35,7 +35,7 @@ func TestSelectDoesNotWaitForATurn(t *testing.T) {
 		}
 		one.want(`CREATE MATERIALIZED VIEW above AS SELECT sum(n) AS n FROM v3`, "CREATE MATERIALIZED VIEW")
 		const alarm = `{"name":"alarm","source":{"topic":"t"},"filter":"a > 5","select":{"a":"a"}}`
-		if _, _, _, err := one.manager.Create(t.Context(), []byte(alarm)); err != nil {
+		if _, _, _, err := one.manager.Changes.Create(t.Context(), []byte(alarm)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)

@@ -70,7 +70,7 @@ func checkUnit(t *testing.T, u timeUnit, cases []unitCase) {
 				CREATE MATERIALIZED VIEW passed AS SELECT ts AS x FROM t; SELECT count(*) FROM passed`,
 		u.column, options, at(10), at(20), at(70), at(200), at(1000), at(0), at(60), at(2000)), "5")
 	spec := `{"name":"spec","source":{"topic":"t","event_time":"ts","event_time_unit":"` + u.name + `"}}`
-	if _, _, _, err := n.manager.Create(t.Context(), []byte(spec)); err != nil {
+	if _, _, _, err := n.manager.Changes.Create(t.Context(), []byte(spec)); err != nil {
 		t.Fatal(err)
 	}
 	seconds := func(column string) string { return fmt.Sprintf("%s / %d - %d", column, u.perSecond, first) }

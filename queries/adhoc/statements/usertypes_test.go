@@ -91,7 +91,7 @@ func TestStringAggSortsItsCitextAsText(t *testing.T) {
 func TestNoticesThatRemainForEnumsAndCitext(t *testing.T) {
 	t.Parallel()
 	s := startLevels(t)
-	_, _, _, err := s.manager.Create(t.Context(), []byte(`{"name":"spec","source":{"topic":"shop.t","table":true}}`))
+	_, _, _, err := s.manager.Changes.Create(t.Context(), []byte(`{"name":"spec","source":{"topic":"shop.t","table":true}}`))
 	s.check(err)
 	for statement, want := range map[string]string{
 		`SELECT max(level), count(DISTINCT name) FROM shop.t WHERE email LIKE 'a%' AND email = plain`: "",

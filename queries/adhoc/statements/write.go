@@ -145,7 +145,7 @@ func (e *execution) writable(ctx context.Context, name sql.Name) (*sqltable.Defi
 	if err := e.Guard.Check(Write, ""); err != nil {
 		return nil, err
 	}
-	catalog := e.queries.Tables(authz.WithAccess(ctx, func(name string, t authz.Touched) (err error) {
+	catalog := e.queries.SQL.Tables(authz.WithAccess(ctx, func(name string, t authz.Touched) (err error) {
 		if !t.Table {
 			return e.Guard.CheckTouched(name, t)
 		}
@@ -166,7 +166,7 @@ func (e *execution) writable(ctx context.Context, name sql.Name) (*sqltable.Defi
 	if err := table.Writable(); err != nil {
 		return nil, err
 	}
-	return table, e.queries.Snapshots().CheckRecordKeys(table)
+	return table, e.queries.Snapshots.CheckRecordKeys(table)
 }
 
 // Compute implements tablewrite.Statement.

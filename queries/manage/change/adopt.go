@@ -18,7 +18,7 @@ var errStateMismatch = fault.New(fault.Unprocessable, codeIncompatible, "its sta
 // adoptTables updates the newest version of q to the current definitions of its source tables, without a rebuild. old
 // is the plan of that version before the update. Both q and its downstream queries must be able to keep their state.
 // Otherwise adoptTables returns a permanent error (see isRefusal).
-func (tf *tableFollower) adoptTables(
+func (rb *rebuilder) adoptTables(
 	ctx context.Context, q *catalogue.Query, old *plan.Plan, present spec.PinnedTables,
 ) error {
 	v := newest(q)
@@ -26,20 +26,20 @@ func (tf *tableFollower) adoptTables(
 	next.Tables = old.AdoptedTables(present)
 	if v.SQL != nil {
 		var err error
-		if next.SQL, err = tf.compiler.widenedTableDefs(ctx, &next); err != nil {
+		if next.SQL, err = rb.compiler.widenedTableDefs(ctx, &next); err != nil {
 			return err
 		}
 		next.SQL = next.SQL.WithLabels(old.PresentLabels(present))
 	}
-	p, err := tf.catalogue.Compile(ctx, q.WithVersion(next, v.Role))
+	p, err := rb.catalogue.Compile(ctx, q.WithVersion(next, v.Role))
 	if err != nil {
 		return err
 	}
 	if !p.ContinuesWidened(old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
 		return errStateMismatch
 	}
-	return tf.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
-		now, err := tf.catalogue.Find(q.Name)
+	return rb.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		now, err := rb.catalogue.Find(q.Name)
 		if err != nil || now.Revision != q.Revision {
 			// q was modified concurrently. Store nothing: the rebuilder will notice the modification and examine q again.
 			return true, nil
@@ -51,7 +51,7 @@ func (tf *tableFollower) adoptTables(
 		} else {
 			e.Version = next
 		}
-		if err := tf.readerGuard.editReaders(ctx, t, q.WithVersion(next, v.Role)); err != nil {
+		if err := rb.readerGuard.editReaders(ctx, t, q.WithVersion(next, v.Role)); err != nil {
 			return true, err
 		}
 		return false, catalogue.Put(t, e)

@@ -17,15 +17,15 @@ const startTimeout = 3 * time.Second
 // record that is appended after the call. The job chooses these offsets when it starts, perhaps on another node. If
 // that takes longer than startTimeout, AwaitBegin returns a warning. It returns at once if the query is paused or has a
 // different "start".
-func (lc *lifecycle) AwaitBegin(ctx context.Context, name string) spec.Warnings {
-	q, err := lc.catalogue.Find(name)
-	if err != nil || q.Paused || lc.runsNoJobs {
+func (s *Service) AwaitBegin(ctx context.Context, name string) spec.Warnings {
+	q, err := s.catalogue.Find(name)
+	if err != nil || q.Paused || s.runsNoJobs {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for _, v := range q.Jobs() {
-		if v.Unreadable == nil && slices.ContainsFunc(v.Parsed.Topics(), startsAtLatest) && !lc.awaitCheckpoint(ctx, v) {
+		if v.Unreadable == nil && slices.ContainsFunc(v.Parsed.Topics(), startsAtLatest) && !s.awaitCheckpoint(ctx, v) {
 			return spec.Warnings{`the query has not begun yet, and "start": "latest" skips the records that are produced ` +
 				`until it has: wait until its status is "running"`}
 		}
@@ -36,10 +36,10 @@ func (lc *lifecycle) AwaitBegin(ctx context.Context, name string) spec.Warnings 
 func startsAtLatest(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest }
 
 // awaitCheckpoint waits until version v has a checkpoint. It returns false if ctx ends first.
-func (lc *lifecycle) awaitCheckpoint(ctx context.Context, v *catalogue.Query) bool {
+func (s *Service) awaitCheckpoint(ctx context.Context, v *catalogue.Query) bool {
 	for {
-		changed := lc.docs.DocsChanged(v.Shard)
-		if _, version, _ := checkpoint.Load(lc.docs, v.Shard, v.ID); version != 0 {
+		changed := s.docs.DocsChanged(v.Shard)
+		if _, version, _ := checkpoint.Load(s.docs, v.Shard, v.ID); version != 0 {
 			return true
 		}
 		select {

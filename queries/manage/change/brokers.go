@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/plan"
 	"leat/queries/sink"
+	"leat/queries/source/mirrors"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
 )
@@ -17,10 +18,8 @@ import (
 type brokers struct {
 	catalogue *catalogue.Catalogue
 	kinds     sink.Kinds
-	// origin reports whether a local topic is a mirror. If so, it returns the kind of the external system, the
-	// connection to it, and the topic's name there. The field may be nil.
-	origin func(topic string) (kind, connection, name string, ok bool)
-	dryRun bool // if true, no Kafka topic is created and no schema is registered
+	sources   mirrors.Sources // nil if there are no Kafka sources
+	dryRun    bool            // if true, no Kafka topic is created and no schema is registered
 }
 
 func (b brokers) driver(to *sink.Target) sink.BrokerDriver {
@@ -62,11 +61,11 @@ func (b brokers) Probe(ctx context.Context, query string, s *sink.Sink, inputs [
 
 // checkLoop returns an error if one of the inputs is a mirror of the topic that sink s writes.
 func (b brokers) checkLoop(s *sink.Sink, inputs []string) error {
-	if b.origin == nil {
+	if b.sources == nil {
 		return nil
 	}
 	for _, input := range inputs {
-		kind, connection, name, ok := b.origin(input)
+		kind, connection, name, ok := b.sources.Origin(input)
 		if ok && kind == s.Kind && connection == s.Connection && name == s.Format.Topic {
 			return fmt.Errorf("the query would read its own results, because its input %q is a copy of the topic %q: "+
 				"write to another topic", input, name)

@@ -19,7 +19,7 @@ import (
 // cascade works out how a Redefinition affects the queries and views that depend on the changed object. Each attempt of
 // the catalogue transaction uses a new cascade.
 type cascade struct {
-	*redefiner
+	*Service
 	ctx    context.Context
 	change *Redefinition
 	txn    *bus.Txn
@@ -321,7 +321,7 @@ func (c *cascade) rebuild(q, newVersion *catalogue.Query, dueToChange bool) erro
 		return nil
 	}
 	if dueToChange {
-		switch loss := c.editor.losses.Of(q, newVersion, c.change.Topic); {
+		switch loss := c.losses.Of(q, newVersion, c.change.Topic); {
 		case loss == "":
 		case c.change.AllowLoss:
 			c.accepted = append(c.accepted, sweep.Warning(q.Name, loss))

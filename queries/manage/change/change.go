@@ -12,88 +12,71 @@ import (
 	"leat/queries/results/sweep"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
+	"leat/queries/source/mirrors"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/sqlcatalog"
 )
 
-// Statuses reports the runtime status of a version of a query. status.Reader implements it.
-type Statuses interface {
-	StatusOf(v *catalogue.Query, withAges bool) (status.Status, error)
-	HasFailed(v *catalogue.Query) bool
-}
-
-// Config configures a Service. The fields from Topics to SourceOrigin are documented in manage.ManagerConfig.
+// Config configures a Service. The fields from Topics to MirrorSources are documented in manage.ManagerConfig.
 type Config struct {
-	Topics       bus.Topics
-	Docs         bus.ShardedDocs
-	Sinks        topic.Producer
-	SinkKinds    sink.Kinds
-	Formats      plan.Formats
-	StateBytes   int64
-	SourceOrigin func(topic string) (kind, connection, name string, ok bool)
+	Topics        bus.Topics
+	Docs          bus.ShardedDocs
+	Sinks         topic.Producer
+	SinkKinds     sink.Kinds
+	Formats       plan.Formats
+	StateBytes    int64
+	MirrorSources mirrors.Sources
 
 	Node         supervisor.Node
 	Catalogue    *catalogue.Catalogue
 	Tables       *sqlcatalog.Catalog
 	Dependencies *dependencies.Graph
 	Writers      plan.WriterCheck
-	Statuses     Statuses
-	Runs         runner.Runs
-	// TablesChanged signals that a job on this node is blocked by a change of a source table. It comes from
-	// runner.Runner.TablesChanged.
-	TablesChanged <-chan struct{}
-	// Driver returns the sink driver that writes to the given target.
-	Driver func(to *sink.Target) sink.Driver
-	// NodeOf returns the name of the node that runs the queries of a shard, or "" if there is none.
-	NodeOf func(shard uint64) string
-	// UsualNodeOf returns what NodeOf returns while all nodes are healthy.
-	UsualNodeOf func(shard uint64) string
+	Statuses     *status.Reader
+	Runner       *runner.Runner
 }
 
-// Service provides the operations that change queries. It is safe for concurrent use, because the catalogue serializes
-// all changes.
+// Service provides the operations that change queries. They write the catalogue and create the topics of sinks. The
+// runner of each node then starts and stops jobs to match the catalogue, and an operation may wait for that. A Service
+// is safe for concurrent use, because the catalogue serializes all changes.
 type Service struct {
-	*editor    // creates, edits, rebuilds, renames and deletes queries
-	*redefiner // changes tables, views and queries together with their dependents
-	*lifecycle // pauses, resumes and restarts queries
+	clock        bus.Clock
+	topics       bus.Topics
+	docs         bus.ShardedDocs
+	sinks        topic.Producer // creates the topics that sinks write to; if nil, none are created
+	kinds        sink.Kinds
+	catalogue    *catalogue.Catalogue
+	dependencies *dependencies.Graph
+	statuses     *status.Reader
+	runner       *runner.Runner
 
-	rebuilder *rebuilder // completes rebuilds, and adapts queries to changed source tables
-	compiler  *compiler
-	catalogue *catalogue.Catalogue
+	compiler    *compiler
+	readerGuard *readerGuard
+	placer      *placer
+	losses      sweep.Losses
+	rebuilder   *rebuilder // completes rebuilds, and adapts queries to changed source tables
+	runsNoJobs  bool       // true in dry-run mode; see NewDryRun
 }
 
 // New returns a Service. Its rebuilds advance only while RunRebuilds runs.
 func New(c Config) *Service {
-	s := &Service{catalogue: c.Catalogue}
+	s := &Service{
+		clock: c.Node.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: c.Catalogue,
+		dependencies: c.Dependencies, statuses: c.Statuses, runner: c.Runner,
+		losses: sweep.Losses{Catalogue: c.Catalogue, Topics: c.Topics, Docs: c.Docs},
+	}
 	s.compiler = &compiler{
 		topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, formats: c.Formats,
-		kinds: c.SinkKinds, driver: c.Driver, tables: c.Tables, writers: c.Writers,
-		brokers: brokers{catalogue: c.Catalogue, kinds: c.SinkKinds, origin: c.SourceOrigin},
+		kinds: c.SinkKinds, runner: c.Runner, tables: c.Tables, writers: c.Writers,
+		brokers: brokers{catalogue: c.Catalogue, kinds: c.SinkKinds, sources: c.MirrorSources},
 	}
-	readers := &readerGuard{catalogue: c.Catalogue, compiler: s.compiler, readers: c.Dependencies.Readers}
-	losses := sweep.Losses{Catalogue: c.Catalogue, Topics: c.Topics, Docs: c.Docs}
-	placer := &placer{
-		docs: c.Docs, catalogue: c.Catalogue, clock: c.Node.Clock, stateBytes: c.StateBytes,
-		nodeOf: c.NodeOf, usualNodeOf: c.UsualNodeOf,
-	}
-	s.editor = &editor{
-		clock: c.Node.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: c.Catalogue,
-		compiler: s.compiler, readerGuard: readers, losses: losses, statuses: c.Statuses, placer: placer,
-	}
-	s.redefiner = &redefiner{
-		editor: s.editor, compiler: s.compiler, catalogue: c.Catalogue, dependencies: c.Dependencies, statuses: c.Statuses,
-	}
-	s.lifecycle = &lifecycle{
-		topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, compiler: s.compiler, runs: c.Runs, statuses: c.Statuses,
-		losses: losses, placer: placer,
+	s.readerGuard = &readerGuard{catalogue: c.Catalogue, compiler: s.compiler, dependencies: c.Dependencies}
+	s.placer = &placer{
+		docs: c.Docs, catalogue: c.Catalogue, clock: c.Node.Clock, stateBytes: c.StateBytes, runner: c.Runner,
 	}
 	s.rebuilder = &rebuilder{
 		node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, compiler: s.compiler, statuses: c.Statuses,
-		tablesChanged: c.TablesChanged,
-	}
-	s.rebuilder.follower = &tableFollower{
-		logger: c.Node.Logger, docs: c.Docs, catalogue: c.Catalogue, compiler: s.compiler, runs: c.Runs,
-		readerGuard: readers, startRebuild: s.rebuilder.startRebuild,
+		runner: c.Runner, readerGuard: s.readerGuard,
 	}
 	return s
 }

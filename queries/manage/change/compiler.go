@@ -11,6 +11,7 @@ import (
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/engine/monitor"
+	"leat/queries/manage/internal/runner"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -29,7 +30,7 @@ type compiler struct {
 	catalogue *catalogue.Catalogue
 	formats   plan.Formats
 	kinds     sink.Kinds
-	driver    func(to *sink.Target) sink.Driver
+	runner    *runner.Runner
 	tables    *sqlcatalog.Catalog
 	writers   plan.WriterCheck
 	brokers   brokers
@@ -73,14 +74,14 @@ func (c *compiler) currentNames(ctx context.Context) plan.Names {
 // records of the inputs, which may reveal mistakes in the spec.
 func (c *compiler) newNames(ctx context.Context) plan.Names {
 	names := c.currentNames(ctx)
-	names.Records, names.Sinks, names.Writers = c.topics, sinkCheck{c.catalogue, c.driver}, c.writers
+	names.Records, names.Sinks, names.Writers = c.topics, sinkCheck{c.catalogue, c.runner}, c.writers
 	return names
 }
 
 // sinkCheck implements sinkbind.TargetCheck.
 type sinkCheck struct {
 	catalogue *catalogue.Catalogue
-	driver    func(to *sink.Target) sink.Driver
+	runner    *runner.Runner
 }
 
 func (c sinkCheck) Check(query string, to sink.Target) error {
@@ -90,7 +91,7 @@ func (c sinkCheck) Check(query string, to sink.Target) error {
 			before = append(before, q.Sinks[i].Target)
 		}
 	}
-	return c.driver(&to).Check(&to, before)
+	return c.runner.Driver(&to).Check(&to, before)
 }
 
 // editedTables returns the resolver of SQL table names to use when q is edited; text is the new spec. The tables and

@@ -12,30 +12,11 @@ import (
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/plan"
-	"leat/queries/results/sweep"
-	"leat/queries/sink"
 	"leat/queries/sink/topic"
 	"leat/queries/spec"
 	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
-
-// editor implements the calls that store or remove the spec of a query; see also edit.go, rebuild.go and resend.go. It
-// only changes the catalogue and creates the topics of sinks. The runner of each node then starts and stops jobs to
-// match the catalogue. The editor needs no state or lock, because the catalogue serializes concurrent changes.
-type editor struct {
-	clock       bus.Clock
-	topics      bus.Topics
-	docs        bus.ShardedDocs
-	sinks       topic.Producer // creates the topics that sinks write to; if nil, the editor creates none
-	kinds       sink.Kinds
-	catalogue   *catalogue.Catalogue
-	compiler    *compiler
-	readerGuard *readerGuard
-	placer      *placer
-	losses      sweep.Losses
-	statuses    Statuses
-}
 
 func errAnotherSpec(name string, differences []string) error {
 	return fault.New(fault.Conflict, "query_exists",
@@ -51,19 +32,19 @@ func errAnotherSpec(name string, differences []string) error {
 // Errors have a fault.Kind. Besides errors in the spec and errors from writing the catalogue, there are two of kind
 // Conflict. "query_exists" means that a query with this name has a different spec; the detail "differences" lists JSON
 // pointers to the differing parts. "node_leads_no_shard" means that the node requested with OnNode cannot run queries.
-func (ed *editor) Create(
+func (s *Service) Create(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
-	sequence := ed.catalogue.Sequence()
-	plan, text, warnings, err := ed.compiler.compileLatest(ctx, body)
+	sequence := s.catalogue.Sequence()
+	plan, text, warnings, err := s.compiler.compileLatest(ctx, body)
 	if err != nil {
-		return ed.handleResend(ctx, resendCreate, body, err)
+		return s.handleResend(ctx, resendCreate, body, err)
 	}
 	var notMoved spec.Warnings
-	err = ed.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		stored, err := ed.catalogue.Find(plan.Name)
+	err = s.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+		stored, err := s.catalogue.Find(plan.Name)
 		if err == nil {
-			existing, notMoved = true, ed.placer.notMovedWarning(ctx, stored)
+			existing, notMoved = true, s.placer.notMovedWarning(ctx, stored)
 			if differences := spec.Differences(stored.Spec, text); differences != nil {
 				existing, err = false, errAnotherSpec(plan.Name, differences)
 			}
@@ -72,23 +53,23 @@ func (ed *editor) Create(
 		if fault.KindOf(err) != fault.NotFound {
 			return true, err
 		}
-		v, _, err := ed.newVersion(ctx, plan, text, body, sequence)
+		v, _, err := s.newVersion(ctx, plan, text, body, sequence)
 		if err != nil {
 			return true, err
 		}
 		v.ID = ids.Next()
-		if v.Shard, err = ed.placer.shardFor(ctx, ""); err != nil {
+		if v.Shard, err = s.placer.shardFor(ctx, ""); err != nil {
 			return true, err
 		}
 		return false, catalogue.Put(t, catalogue.Entry{
-			Name: plan.Name, CreatedMs: ed.clock.Now().UnixMilli(), Claim: ed.nameClaim(ctx, plan.Name), Version: v,
+			Name: plan.Name, CreatedMs: s.clock.Now().UnixMilli(), Claim: s.nameClaim(ctx, plan.Name), Version: v,
 		})
 	})
 	if err != nil {
 		return "", nil, false, fmt.Errorf("create query %q: %w", plan.Name, err)
 	}
 	if !existing {
-		ed.openSinks(ctx, plan)
+		s.openSinks(ctx, plan)
 	}
 	return plan.Name, append(warnings, notMoved...), existing, nil
 }
@@ -98,14 +79,14 @@ func (ed *editor) Create(
 //
 // The caller compiles body before the transaction, and passes the results as p and text. sequence is the catalogue's
 // change counter, read before that compilation. newVersion recompiles body if p may be stale.
-func (ed *editor) newVersion(
+func (s *Service) newVersion(
 	ctx context.Context, p *plan.Plan, text, body []byte, sequence uint64,
 ) (v catalogue.Version, _ *plan.Plan, err error) {
-	if p, err = ed.compiler.revalidate(ctx, p, body, sequence); err == nil {
-		v, err = ed.compiler.versionOf(ctx, p, text)
+	if p, err = s.compiler.revalidate(ctx, p, body, sequence); err == nil {
+		v, err = s.compiler.versionOf(ctx, p, text)
 	}
 	if err == nil {
-		err = ed.compiler.brokers.prepare(ctx, p)
+		err = s.compiler.brokers.prepare(ctx, p)
 	}
 	if err == nil {
 		v.Text = originalText(body)
@@ -116,14 +97,14 @@ func (ed *editor) newVersion(
 
 // nameClaim returns the catalogue.Claim for a query that takes the given name. The Claim identifies the topic, if any,
 // that already has this name. SQL needs it to resolve a name shared by a query and a topic: the older one wins.
-func (ed *editor) nameClaim(ctx context.Context, name string) *catalogue.Claim {
-	topic, _ := ed.topics.Topic(name)
+func (s *Service) nameClaim(ctx context.Context, name string) *catalogue.Claim {
+	topic, _ := s.topics.Topic(name)
 	return &catalogue.Claim{Topic: topic.ID, Foreign: authz.CheckTable(ctx, name) != nil}
 }
 
 // openSinks creates the sink topics of p in advance, so that users can create queries on those topics right away. It is
 // best effort, with a timeout of one second: each sink creates its topic later if it is missing.
-func (ed *editor) openSinks(ctx context.Context, p *plan.Plan) {
+func (s *Service) openSinks(ctx context.Context, p *plan.Plan) {
 	ctx, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
 	var sources []string
@@ -131,8 +112,8 @@ func (ed *editor) openSinks(ctx context.Context, p *plan.Plan) {
 		sources = append(sources, p.Sources[i].Topic)
 	}
 	for i := range p.Sinks {
-		if name := p.Sinks[i].Topic; name != "" && ed.sinks != nil {
-			_, _ = topic.Open(ctx, ed.topics, ed.sinks, name, sources)
+		if name := p.Sinks[i].Topic; name != "" && s.sinks != nil {
+			_, _ = topic.Open(ctx, s.topics, s.sinks, name, sources)
 		}
 	}
 }
@@ -148,35 +129,35 @@ func originalText(body []byte) string {
 
 // Delete removes a query from the catalogue. Its job is stopped and its logs are deleted asynchronously, even if this
 // process exits first. The error is Conflict "query_has_readers" if other queries read the query.
-func (ed *editor) Delete(ctx context.Context, name string) error {
-	return ed.catalogue.Alter(ctx, "delete", name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
-		if err := ed.readerGuard.checkUnread(name); err != nil {
+func (s *Service) Delete(ctx context.Context, name string) error {
+	return s.catalogue.Alter(ctx, "delete", name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if err := s.readerGuard.checkUnread(name); err != nil {
 			return true, err
 		}
 		t.Deletes = []string{catalogue.EntryPrefix + name}
-		ed.catalogue.PutCleanup(t, q.WithDiscarded()...)
+		s.catalogue.PutCleanup(t, q.WithDiscarded()...)
 		return false, nil
 	})
 }
 
 // Validate checks a spec as Create does, and stores nothing. An error has the kind that Create would return, but always
 // the code "invalid_query", unless the caller lacks a permission.
-func (ed *editor) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {
-	if err := authz.CheckNewSpec(ctx, body, ed.kinds); err != nil {
-		_, warnings, _, err := ed.handleResend(ctx, resendCreate, body, err)
+func (s *Service) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {
+	if err := authz.CheckNewSpec(ctx, body, s.kinds); err != nil {
+		_, warnings, _, err := s.handleResend(ctx, resendCreate, body, err)
 		return warnings, err
 	}
-	p, warnings, problems := ed.CompileSpec(ctx, body)
+	p, warnings, problems := s.CompileSpec(ctx, body)
 	if len(problems) > 0 {
 		f := *problems.Fault()
 		f.Code = spec.CodeInvalid
-		_, warnings, _, err := ed.handleResend(ctx, resendCreate, body, &f)
+		_, warnings, _, err := s.handleResend(ctx, resendCreate, body, &f)
 		return warnings, err
 	}
-	return append(warnings, ed.catalogue.Warnings04(ctx, p)...), nil
+	return append(warnings, s.catalogue.Warnings04(ctx, p)...), nil
 }
 
 // CompileSpec plans the spec of a new query. It stores nothing.
-func (ed *editor) CompileSpec(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, spec.Problems) {
-	return ed.compiler.newNames(ctx).Compile(ctx, body)
+func (s *Service) CompileSpec(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, spec.Problems) {
+	return s.compiler.newNames(ctx).Compile(ctx, body)
 }

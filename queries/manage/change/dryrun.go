@@ -22,7 +22,7 @@ type DryRun struct{ service *Service }
 // NewDryRun puts s into dry-run mode, in which it changes nothing on Kafka brokers and does not wait for jobs. It has
 // to be called before s is used.
 func NewDryRun(s *Service) DryRun {
-	s.lifecycle.runsNoJobs, s.compiler.planned, s.compiler.brokers.dryRun = true, plannedTables{}, true
+	s.runsNoJobs, s.compiler.planned, s.compiler.brokers.dryRun = true, plannedTables{}, true
 	return DryRun{s}
 }
 
@@ -146,7 +146,7 @@ func (t DryRun) QueryProblem(ctx context.Context, name string) string {
 // Switch simulates the completion of the named queries' rebuilds: within the dry run, each query switches to its new
 // version at once, as if that version had caught up.
 func (t DryRun) Switch(ctx context.Context, names []string) error {
-	list, err := t.service.redefiner.inDependencyOrder(names)
+	list, err := t.service.inDependencyOrder(names)
 	for i := 0; i < len(list) && err == nil; i++ {
 		q := list[i]
 		if _, err = t.service.rebuilder.followWriters(authz.Unrestricted(ctx), q); err == nil {

@@ -23,29 +23,29 @@ import (
 // Errors have a fault.Kind. Besides errors in the spec, Edit returns NotFound "unknown_query", and Conflict
 // "state_incompatible" if the query cannot keep its state with the new spec. The error's detail "differences" then
 // lists JSON pointers to the incompatible parts of the spec.
-func (ed *editor) Edit(
+func (s *Service) Edit(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
-	next, text, warnings, err := ed.compiler.compileLatest(ctx, body)
+	next, text, warnings, err := s.compiler.compileLatest(ctx, body)
 	if err != nil {
-		return ed.handleResend(ctx, resendEdit, body, err)
+		return s.handleResend(ctx, resendEdit, body, err)
 	}
 	ended, oldRows := false, spec.Warnings(nil)
-	err = ed.catalogue.Alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+	err = s.catalogue.Alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if existing = len(spec.ChangedMembers(q.Spec, text)) == 0; existing && q.Rebuild == nil {
 			return putText(t, q, body)
 		}
-		e := ed.withoutRebuild(t, q)
+		e := s.withoutRebuild(t, q)
 		if !existing {
-			if err := ed.edit(ctx, q, &e, text); err != nil {
+			if err := s.edit(ctx, q, &e, text); err != nil {
 				return true, err
 			}
-			if err := ed.readerGuard.editReaders(ctx, t, catalogue.Parse(e, ed.kinds)); err != nil {
+			if err := s.readerGuard.editReaders(ctx, t, catalogue.Parse(e, s.kinds)); err != nil {
 				return true, err
 			}
 		}
 		e.Text = originalText(body)
-		ended, oldRows = q.Rebuild != nil, oldRowsWarning(q, catalogue.Parse(e, ed.kinds))
+		ended, oldRows = q.Rebuild != nil, oldRowsWarning(q, catalogue.Parse(e, s.kinds))
 		return false, catalogue.Put(t, e)
 	})
 	if err != nil {
@@ -101,8 +101,8 @@ func putText(t *bus.Txn, q *catalogue.Query, body []byte) (unchanged bool, err e
 
 // edit updates e, the catalogue entry of q, with the new spec in text. It returns an error if q cannot keep its state.
 // If edit sets a field that the state depends on, catalogue.Version.WithSpecOf must copy that field too.
-func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
-	saved, _, err := checkpoint.Load(ed.docs, q.Shard, q.ID)
+func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
+	saved, _, err := checkpoint.Load(s.docs, q.Shard, q.ID)
 	if err != nil {
 		return err
 	}
@@ -110,16 +110,16 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 		return fault.New(fault.Conflict, codeIncompatible,
 			"the query is completed and reads nothing more: %s runs it again", howto.RebuildWithSpec.For(q.Name))
 	}
-	old, err := ed.catalogue.Compile(ctx, q)
+	old, err := s.catalogue.Compile(ctx, q)
 	if err != nil {
 		return err
 	}
 	// The query continues to use the schemas that it was created with.
-	names := ed.compiler.names(ctx, q.Formats, q.SchemasOf)
+	names := s.compiler.names(ctx, q.Formats, q.SchemasOf)
 	names.Zones, names.Columns, names.Semantics = q.Zones, old.Columns(), q.Semantics()
-	names.Others = pinnedResolver{q.Reads, ed.compiler.resolver(ctx)}
+	names.Others = pinnedResolver{q.Reads, s.compiler.resolver(ctx)}
 	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
-	names.SQLTables = ed.compiler.editedTables(ctx, names, q, text)
+	names.SQLTables = s.compiler.editedTables(ctx, names, q, text)
 	next, _, problems := names.Compile(ctx, text)
 	if len(problems) > 0 {
 		return problems.Fault()
@@ -132,10 +132,10 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 			"the state of the query does not fit the new spec because of %s: %s computes it anew",
 			strings.Join(bad, ", "), howto.RebuildWithSpec.For(q.Name)).With("differences", bad)
 	}
-	if err := ed.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
+	if err := s.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
 	}
-	if e.LabelsSeen, err = ed.compiler.editedLabelsSeen(ctx, q, old, next); err != nil {
+	if e.LabelsSeen, err = s.compiler.editedLabelsSeen(ctx, q, old, next); err != nil {
 		return err
 	}
 	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()

@@ -58,8 +58,8 @@ func (c *cascade) planEdit(
 	if q.Rebuild != nil || c.compiler.tables.Outdated(q) != "" {
 		return e, false, nil
 	}
-	if err = c.editor.edit(c.ctx, q, &e, text); err == nil {
-		err = c.editor.readerGuard.editReaders(c.ctx, t, q.WithEntry(e))
+	if err = c.edit(c.ctx, q, &e, text); err == nil {
+		err = c.readerGuard.editReaders(c.ctx, t, q.WithEntry(e))
 	}
 	if err == nil {
 		compatible, err = c.editSuitsDependents(q, q.WithEntry(e))

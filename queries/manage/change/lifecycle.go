@@ -9,7 +9,6 @@ import (
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/manage/internal/runner"
-	"leat/queries/results/sweep"
 	"leat/queries/spec"
 	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
@@ -17,43 +16,29 @@ import (
 	"leat/queries/stored/storedfailure"
 )
 
-// lifecycle pauses, resumes and restarts queries without changing their specs. It only updates the catalogue; the
-// runner then starts or stops the jobs, and a method may wait for that. It is safe for concurrent use.
-type lifecycle struct {
-	compiler   *compiler
-	runs       runner.Runs
-	statuses   Statuses
-	topics     bus.Topics
-	docs       bus.ShardedDocs
-	catalogue  *catalogue.Catalogue
-	losses     sweep.Losses
-	placer     *placer
-	runsNoJobs bool // true in dry-run mode; see NewDryRun
-}
-
 // Pause stops the job of a query until Resume is called, even if the node restarts. Nothing is lost: the query
 // continues from its last committed epoch. When Pause returns without an error, the job on this node has ended. Pausing
 // a paused query has no effect.
 //
 // Errors have a fault.Kind: NotFound "unknown_query", or an error from writing the catalogue.
-func (lc *lifecycle) Pause(ctx context.Context, name string) error {
-	paused, err := lc.setPaused(ctx, "pause", name, true)
+func (s *Service) Pause(ctx context.Context, name string) error {
+	paused, err := s.setPaused(ctx, "pause", name, true)
 	if err != nil {
 		return err
 	}
 	for _, q := range paused.Jobs() {
-		if r := lc.runs.Find(q.ID); r != nil && err == nil {
-			err = lc.waitPaused(ctx, name, r)
+		if r := s.runner.Find(q.ID); r != nil && err == nil {
+			err = s.waitPaused(ctx, name, r)
 		}
 	}
 	return err
 }
 
 // waitPaused waits until r, a running job of the paused query, has ended.
-func (lc *lifecycle) waitPaused(ctx context.Context, name string, r *runner.Run) error {
+func (s *Service) waitPaused(ctx context.Context, name string, r *runner.Run) error {
 	for {
-		changed := lc.catalogue.Changed()
-		if q, err := lc.catalogue.Find(name); err != nil || !q.Paused || !q.Has(r.Query().ID) {
+		changed := s.catalogue.Changed()
+		if q, err := s.catalogue.Find(name); err != nil || !q.Paused || !q.Has(r.Query().ID) {
 			return nil // another caller has resumed, replaced or deleted the query
 		}
 		select {
@@ -72,16 +57,16 @@ func (lc *lifecycle) waitPaused(ctx context.Context, name string, r *runner.Run)
 //
 // If a query failed because unread records were deleted, continuing would skip those records. Resume continues such a
 // query only after an explicit Pause. A retried Resume request therefore never loses rows.
-func (lc *lifecycle) Resume(ctx context.Context, name string) error {
-	_, err := lc.setPaused(ctx, "resume", name, false)
+func (s *Service) Resume(ctx context.Context, name string) error {
+	_, err := s.setPaused(ctx, "resume", name, false)
 	return err
 }
 
 // ResumeWarnings returns a warning if Resume would not retry the failed query, because records were deleted before the
 // query read them.
-func (lc *lifecycle) ResumeWarnings(name string) spec.Warnings {
-	q, err := lc.catalogue.Find(name)
-	if err != nil || q.Paused || !slices.ContainsFunc(q.Jobs(), lc.lacksRecords) {
+func (s *Service) ResumeWarnings(name string) spec.Warnings {
+	q, err := s.catalogue.Find(name)
+	if err != nil || q.Paused || !slices.ContainsFunc(q.Jobs(), s.lacksRecords) {
 		return nil
 	}
 	return spec.Warnings{fmt.Sprintf(`nothing is resumed, because records were deleted before the query or its rebuild `+
@@ -90,34 +75,34 @@ func (lc *lifecycle) ResumeWarnings(name string) spec.Warnings {
 
 // mayRetry reports whether q has a failed job that is safe to retry. A retry is unsafe if a job of q failed because
 // unread records were deleted.
-func (lc *lifecycle) mayRetry(q *catalogue.Query) bool {
-	return slices.ContainsFunc(q.Jobs(), lc.statuses.HasFailed) && !slices.ContainsFunc(q.Jobs(), lc.lacksRecords)
+func (s *Service) mayRetry(q *catalogue.Query) bool {
+	return slices.ContainsFunc(q.Jobs(), s.statuses.HasFailed) && !slices.ContainsFunc(q.Jobs(), s.lacksRecords)
 }
 
 // lacksRecords reports whether the job of v has failed because unread records were deleted, and has not been resumed
 // since.
-func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
-	if r := lc.runs.Find(v.ID); r != nil { // ask the local job, which may not have stored its failure yet
+func (s *Service) lacksRecords(v *catalogue.Query) bool {
+	if r := s.runner.Find(v.ID); r != nil { // ask the local job, which may not have stored its failure yet
 		_, err := r.State()
 		return err != nil && fault.KindOf(err) == fault.OutOfRange && r.Query().Resumes == v.Resumes
 	}
-	saved, _, err := checkpoint.Load(lc.docs, v.Shard, v.ID)
+	saved, _, err := checkpoint.Load(s.docs, v.Shard, v.ID)
 	if err != nil {
 		return false
 	}
 	// The error is safe to ignore. A query whose failure status cannot be loaded does not count as failed, so Resume does
 	// not retry it.
-	failed, _ := storedfailure.Load(lc.docs, v, saved.Generation)
+	failed, _ := storedfailure.Load(s.docs, v, saved.Generation)
 	return failed.Deleted && failed.Resumes == v.Resumes
 }
 
 // setPaused pauses or resumes a query, and returns the query as it was before.
-func (lc *lifecycle) setPaused(
+func (s *Service) setPaused(
 	ctx context.Context, verb, name string, paused bool,
 ) (before *catalogue.Query, err error) {
-	err = lc.catalogue.Alter(ctx, verb, name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+	err = s.catalogue.Alter(ctx, verb, name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		before = q
-		if q.Paused == paused && (paused || !lc.mayRetry(q)) {
+		if q.Paused == paused && (paused || !s.mayRetry(q)) {
 			return true, nil
 		}
 		e := q.Entry
@@ -139,21 +124,21 @@ func (lc *lifecycle) setPaused(
 //
 // The old logs are deleted asynchronously. If the query has a sink, the old results are kept until the sweep has
 // deleted the stale keys from the sink's target.
-func (lc *lifecycle) Restart(ctx context.Context, name string) error {
+func (s *Service) Restart(ctx context.Context, name string) error {
 	restart := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if err := authz.CheckStart(ctx, q); err != nil {
 			return true, err
 		}
 		e := q.Entry
-		e.Discarded = lc.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
+		e.Discarded = s.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
 		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted, e.Truncated = nil, nil, "", nil, true, nil
-		if err := lc.compiler.refreshDependencies(authz.Unrestricted(ctx), q, &e.Version); err != nil {
+		if err := s.compiler.refreshDependencies(authz.Unrestricted(ctx), q, &e.Version); err != nil {
 			return true, err
 		}
 		e.RestartSemantics()
 		e.ID, e.StateNumbers, e.Columns, e.Paused = ids.Next(), nil, nil, false
 		var err error
-		if e.Shard, err = lc.placer.shardFor(ctx, name); err != nil {
+		if e.Shard, err = s.placer.shardFor(ctx, name); err != nil {
 			return true, err
 		}
 		if e.Rebuild == nil {
@@ -162,21 +147,21 @@ func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 		next := *e.Rebuild
 		// The rebuild needs a new ID too, because its ID must be greater than that of the current version.
 		next.ID, next.Shard, e.Rebuild = ids.Next(), e.Shard, &next
-		lc.catalogue.PutCleanup(t, q.Rebuild)
+		s.catalogue.PutCleanup(t, q.Rebuild)
 		return false, catalogue.Put(t, e)
 	}
-	return lc.catalogue.Alter(ctx, "restart", name, restart)
+	return s.catalogue.Alter(ctx, "restart", name, restart)
 }
 
 // RestartWarnings says which rows would be lost if the query were restarted now. It returns nil if it cannot find the
 // query, because Restart reports that error.
-func (lc *lifecycle) RestartWarnings(ctx context.Context, name string) spec.Warnings {
-	if lc.topics.Barrier(ctx, bus.MetaShard) != nil {
+func (s *Service) RestartWarnings(ctx context.Context, name string) spec.Warnings {
+	if s.topics.Barrier(ctx, bus.MetaShard) != nil {
 		return nil
 	}
-	q, err := lc.catalogue.Find(name)
+	q, err := s.catalogue.Find(name)
 	if err != nil {
 		return nil
 	}
-	return lc.losses.Warnings(q, q)
+	return s.losses.Warnings(q, q)
 }

@@ -80,14 +80,14 @@ func (c *cascade) forbiddenObstacle(dependent, outcome string) obstacle {
 
 // BrokenViews returns a warning for each non-materialized view that mentions the named query and no longer compiles. It
 // is called after the query has been changed or deleted. The warnings omit names that the caller may not read.
-func (r *redefiner) BrokenViews(ctx context.Context, query string) (warnings spec.Warnings) {
+func (s *Service) BrokenViews(ctx context.Context, query string) (warnings spec.Warnings) {
 	// Ignore the error: the change is already stored, and this function only adds warnings.
-	views, _ := r.compiler.tables.ViewsMentioning(query)
+	views, _ := s.compiler.tables.ViewsMentioning(query)
 	if views == nil {
 		return nil
 	}
-	future := r.compiler.forecast()
-	if q, err := r.catalogue.Find(query); err == nil && future.switchTo(ctx, q, newest(q).Version) != nil {
+	future := s.compiler.forecast()
+	if q, err := s.catalogue.Find(query); err == nil && future.switchTo(ctx, q, newest(q).Version) != nil {
 		return nil
 	}
 	for _, view := range views {

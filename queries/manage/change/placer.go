@@ -13,6 +13,7 @@ import (
 	"leat/internal/iolock"
 	"leat/log/bus"
 	"leat/queries/manage/internal/placement"
+	"leat/queries/manage/internal/runner"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
@@ -42,12 +43,11 @@ const loadCacheTTL = 2 * time.Second
 // A query keeps its shard, so a shard counts for its usual node. Its present leader may be a stand-in, as after the
 // start of a cluster or the restart of a node.
 type placer struct {
-	docs        bus.ShardedDocs
-	catalogue   *catalogue.Catalogue
-	clock       bus.Clock
-	nodeOf      func(shard uint64) string // the node that runs the queries of a shard, or ""
-	usualNodeOf func(shard uint64) string // the node that runs them while all nodes are healthy, or ""
-	stateBytes  int64                     // a node's memory for query state; assumed equal on all nodes
+	docs       bus.ShardedDocs
+	catalogue  *catalogue.Catalogue
+	clock      bus.Clock
+	runner     *runner.Runner
+	stateBytes int64 // a node's memory for query state; assumed equal on all nodes
 
 	mu       iolock.Mutex       // guards the load cache; held during remote checkpoint reads
 	loads    map[string]jobLoad // cached job loads, keyed by query version ID
@@ -92,7 +92,7 @@ type shardLeaders struct {
 func (p *placer) readLeaders() shardLeaders {
 	l := shardLeaders{present: map[uint64]string{}, usual: map[uint64]string{}}
 	for _, id := range p.docs.DataShards() {
-		l.present[id], l.usual[id] = p.nodeOf(id), p.usualNodeOf(id)
+		l.present[id], l.usual[id] = p.runner.NodeOf(id), p.runner.UsualNodeOf(id)
 	}
 	return l
 }
@@ -147,7 +147,7 @@ func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64
 // request.
 func (p *placer) onRequestedNode(ctx context.Context, v *catalogue.Query) bool {
 	named := requestedNode(ctx)
-	return named == "" || named == p.usualNodeOf(v.Shard) ||
+	return named == "" || named == p.runner.UsualNodeOf(v.Shard) ||
 		slices.Contains(p.readLeaders().bestShards(named, append([]uint64{v.Shard}, p.docs.UsableShards()...)), v.Shard)
 }
 
@@ -157,7 +157,7 @@ func (p *placer) notMovedWarning(ctx context.Context, q *catalogue.Query) spec.W
 		return nil
 	}
 	return spec.Warnings{fmt.Sprintf(`the query exists, and stays on node %q: %s moves it`,
-		p.usualNodeOf(q.Shard), howto.MoveQuery.For(q.Name, requestedNode(ctx)))}
+		p.runner.UsualNodeOf(q.Shard), howto.MoveQuery.For(q.Name, requestedNode(ctx)))}
 }
 
 // jobs returns the shard and the load of every job, except the jobs of the query named ignoredQuery.

@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/log/bus"
+	"leat/queries/manage/internal/dependencies"
 	"leat/queries/plan"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
@@ -18,16 +19,16 @@ import (
 // catalogue transaction. A downstream query that is created concurrently is therefore either seen here, or is itself
 // checked against the changed query. A readerGuard has no state.
 type readerGuard struct {
-	catalogue *catalogue.Catalogue
-	compiler  *compiler
-	readers   func(name string) ([]string, error) // lists the queries that read the named query
+	catalogue    *catalogue.Catalogue
+	compiler     *compiler
+	dependencies *dependencies.Graph
 }
 
 const codeHasReaders = "query_has_readers"
 
 // checkUnread returns an error if other queries read the named query.
 func (g *readerGuard) checkUnread(name string) error {
-	names, err := g.readers(name)
+	names, err := g.dependencies.Readers(name)
 	if err != nil || names == nil {
 		return err
 	}

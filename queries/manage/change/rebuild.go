@@ -23,7 +23,7 @@ import (
 //	replace   makes the new version current once it has caught up; the job of the old version is stopped
 //	Retire    records the end offsets of the old logs; consumers then continue in the logs of the new version
 //
-// The editor performs the first phase, and the rebuilder the other two. Afterwards, package sweep deletes the stale
+// Rebuild performs the first phase, and the rebuilder the other two. Afterwards, package sweep deletes the stale
 // keys from the target of a keyed sink.
 
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
@@ -38,53 +38,53 @@ import (
 //
 // Errors have a fault.Kind. Besides errors in the spec, Rebuild returns NotFound "unknown_query", and Conflict
 // "query_has_readers" if the spec would break a downstream query.
-func (ed *editor) Rebuild(
+func (s *Service) Rebuild(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
-	sequence := ed.catalogue.Sequence()
-	next, text, warnings, err := ed.compiler.compileLatest(ctx, body)
+	sequence := s.catalogue.Sequence()
+	next, text, warnings, err := s.compiler.compileLatest(ctx, body)
 	if err != nil {
-		return ed.handleResend(ctx, resendRebuild, body, err)
+		return s.handleResend(ctx, resendRebuild, body, err)
 	}
 	name = next.Name
 	var losses spec.Warnings
-	err = ed.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
+	err = s.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		losses = nil
 		isNext := func(v *catalogue.Query) bool {
-			return spec.Differences(v.Spec, text) == nil && !ed.isOutdated(ctx, v, next)
+			return spec.Differences(v.Spec, text) == nil && !s.isOutdated(ctx, v, next)
 		}
-		building := ed.rebuildOf(q)
-		builds := building != nil && isNext(building) && ed.placer.onRequestedNode(ctx, building) &&
+		building := s.rebuildOf(q)
+		builds := building != nil && isNext(building) && s.placer.onRequestedNode(ctx, building) &&
 			!corrects04(ctx, next, building)
-		if existing = builds && !ed.statuses.HasFailed(building); existing {
+		if existing = builds && !s.statuses.HasFailed(building); existing {
 			return putText(t, q, body)
 		}
-		shard, err := ed.placer.shardOfRebuild(ctx, q)
+		shard, err := s.placer.shardOfRebuild(ctx, q)
 		if err != nil {
 			return true, err
 		}
-		e := ed.withoutRebuild(t, q)
+		e := s.withoutRebuild(t, q)
 		if q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) != nil && isNext(q) && shard == q.Shard {
 			e.Text, losses = originalText(body), spec.Warnings{rebuildCancelled}
 		} else {
-			v, next, err := ed.newVersion(ctx, next, text, body, sequence)
+			v, next, err := s.newVersion(ctx, next, text, body, sequence)
 			if err != nil {
 				return true, err
 			}
 			v.ID, v.Shard, e.Rebuild = ids.Next(), shard, &v
 			built := q.WithVersion(*e.Rebuild, catalogue.Building)
-			if err := ed.readerGuard.checkReadersFit(ctx, built); err != nil {
+			if err := s.readerGuard.checkReadersFit(ctx, built); err != nil {
 				return true, err
 			}
-			if warning := ed.reasonToKeep(ctx, q, built, next); warning != "" {
+			if warning := s.reasonToKeep(ctx, q, built, next); warning != "" {
 				e.Rebuild, losses, existing = nil, spec.Warnings{warning}, true
 				if spec.Differences(q.Spec, text) == nil {
 					e.Text = originalText(body)
 				}
 				return q.Rebuild == nil && e.Text == q.Text, catalogue.Put(t, e)
 			}
-			losses = slices.Concat(ed.losses.Warnings(q, built), retypedSince04(ctx, ed.catalogue, q, next),
-				ed.compiler.formerLabels(ctx, q, next))
+			losses = slices.Concat(s.losses.Warnings(q, built), retypedSince04(ctx, s.catalogue, q, next),
+				s.compiler.formerLabels(ctx, q, next))
 			if q.Paused {
 				losses = append(losses, "the query is paused, so the rebuild waits until it is resumed")
 			}
@@ -106,20 +106,20 @@ func AllowingLoss(ctx context.Context) context.Context {
 
 // reasonToKeep returns a warning if q should keep its current version instead of being rebuilt as newVersion, because
 // the spec is unchanged and a rebuild would lose rows. Otherwise it returns "". newPlan is the plan of newVersion.
-func (ed *editor) reasonToKeep(ctx context.Context, q, newVersion *catalogue.Query, newPlan *plan.Plan) string {
+func (s *Service) reasonToKeep(ctx context.Context, q, newVersion *catalogue.Query, newPlan *plan.Plan) string {
 	hasSpec := func(v *catalogue.Query) bool {
 		return v != nil && spec.Differences(spec.Reworded(v.Spec, newVersion.Spec), newVersion.Spec) == nil
 	}
 	if ctx.Value(allowLossKey{}) != nil || !hasSpec(q) || hasSpec(q.Rebuild) {
 		return ""
 	}
-	losses, lacksRecords := ed.losses.WithReaders(q, newVersion)
+	losses, lacksRecords := s.losses.WithReaders(q, newVersion)
 	// A different shard means that the caller asks to move the query, and is not merely resending its spec.
 	moves := newVersion.Shard != q.Shard
 	if len(losses) == 0 || moves && !lacksRecords || corrects04(ctx, newPlan, q) {
 		return ""
 	}
-	if p, err := ed.catalogue.Compile(ctx, q); err == nil && ed.tablesHaveChanged(ctx, p) {
+	if p, err := s.catalogue.Compile(ctx, q); err == nil && s.tablesHaveChanged(ctx, p) {
 		return "" // q was stopped by a change to a source table, and can continue only after a rebuild
 	}
 	return notRebuilt + ", because the spec is unchanged and a rebuild may lose or repeat rows: " +
@@ -137,26 +137,26 @@ func SaysNotRebuilt(warning string) bool { return strings.HasPrefix(warning, not
 
 // isOutdated reports whether rebuilding version v with the same spec would change its keys, types or enum labels.
 // newPlan is a freshly compiled plan for that spec.
-func (ed *editor) isOutdated(ctx context.Context, v *catalogue.Query, newPlan *plan.Plan) bool {
+func (s *Service) isOutdated(ctx context.Context, v *catalogue.Query, newPlan *plan.Plan) bool {
 	if v.Tables == nil && v.SQL == nil && v.Reads == nil {
 		return false
 	}
-	p, err := ed.catalogue.Compile(ctx, v)
-	return err == nil && (ed.tablesHaveChanged(ctx, p) || p.TablesDiffer(newPlan))
+	p, err := s.catalogue.Compile(ctx, v)
+	return err == nil && (s.tablesHaveChanged(ctx, p) || p.TablesDiffer(newPlan))
 }
 
 // tablesHaveChanged reports whether a migration of a source table has changed keys, column types or enum labels that p
 // relies on.
-func (ed *editor) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
+func (s *Service) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
 	// Ignore the error: a source table whose definition cannot be loaded counts as unchanged.
-	present, _ := p.PresentTables(ed.compiler.currentTables(ctx))
+	present, _ := p.PresentTables(s.compiler.currentTables(ctx))
 	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped
 }
 
 // rebuildOf returns the new version of q's unfinished rebuild, or nil if there is none. A rebuild is unfinished until
 // the old version's logs are closed. The result is q.Rebuild before q switches to the new version, and q afterwards.
-func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
-	parts, err := results.PartsOf(ed.docs, q, output.Results)
+func (s *Service) rebuildOf(q *catalogue.Query) *catalogue.Query {
+	parts, err := results.PartsOf(s.docs, q, output.Results)
 	if q.Rebuild == nil && err == nil && parts.Last().Topic != output.Results.Topic(q.ID) {
 		return q
 	}
@@ -165,11 +165,11 @@ func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
 
 // withoutRebuild returns the catalogue entry of q with any rebuild in progress cancelled. It adds the cleanup of the
 // cancelled version to transaction t.
-func (ed *editor) withoutRebuild(t *bus.Txn, q *catalogue.Query) catalogue.Entry {
+func (s *Service) withoutRebuild(t *bus.Txn, q *catalogue.Query) catalogue.Entry {
 	e := q.Entry
 	e.Rebuild = nil
 	if q.Rebuild != nil {
-		ed.catalogue.PutCleanup(t, q.Rebuild)
+		s.catalogue.PutCleanup(t, q.Rebuild)
 	}
 	return e
 }

@@ -10,6 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/manage/internal/runner"
 	"leat/queries/manage/status"
 	"leat/queries/node/supervisor"
 	"leat/queries/sink"
@@ -20,16 +21,16 @@ import (
 
 // rebuilder advances the rebuilds whose new versions run on this node; rebuild.go lists the phases. When a query has
 // been rebuilt or restarted, the rebuilder also starts a rebuild of each query that reads it. Only the goroutine of
-// runRebuilds uses a rebuilder.
+// runRebuilds uses a rebuilder, so this node never adapts a query to its tables and advances its rebuild concurrently.
 type rebuilder struct {
-	compiler      *compiler
-	statuses      Statuses
-	follower      *tableFollower
-	tablesChanged <-chan struct{} // signals that a job is blocked because a source table has changed
-	node          supervisor.Node
-	topics        bus.Topics
-	docs          bus.ShardedDocs
-	catalogue     *catalogue.Catalogue
+	compiler    *compiler
+	statuses    *status.Reader
+	runner      *runner.Runner
+	readerGuard *readerGuard
+	node        supervisor.Node
+	topics      bus.Topics
+	docs        bus.ShardedDocs
+	catalogue   *catalogue.Catalogue
 }
 
 // rebuildPollInterval is the interval between two checks whether a rebuild has caught up.
@@ -50,7 +51,7 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 				// Another node runs the rebuild, but this node may still run the current version's job. If a table change has
 				// blocked that job, followTables adds advice for the user to the job's status.
 				if rb.node.Leads(q.Shard) {
-					_, _ = rb.follower.followTables(ctx, q)
+					_, _ = rb.followTables(ctx, q)
 					poll = rb.node.Clock.After(rebuildPollInterval)
 				}
 				continue
@@ -67,7 +68,7 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 		case <-ctx.Done():
 		case <-changed:
 		case <-moved:
-		case <-rb.tablesChanged:
+		case <-rb.runner.TablesChanged():
 		case <-poll:
 		}
 	}
@@ -90,10 +91,10 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 	if started, err := rb.followWriters(ctx, q); started || err != nil {
 		return false, err
 	}
-	if changed, err := rb.follower.followTables(ctx, q); changed || err != nil {
+	if changed, err := rb.followTables(ctx, q); changed || err != nil {
 		return false, err
 	}
-	if q.Rebuild == nil || q.Paused || rb.follower.blockedMonitor(q.Rebuild) != nil {
+	if q.Rebuild == nil || q.Paused || rb.blockedMonitor(q.Rebuild) != nil {
 		return true, nil
 	}
 	ready, err := rb.rebuildHasCaughtUp(q)

@@ -8,7 +8,6 @@ import (
 
 	"leat/internal/usertext"
 	"leat/log/bus"
-	"leat/queries/manage/internal/dependencies"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqlstate"
@@ -65,26 +64,17 @@ type Redefined struct {
 	Warnings spec.Warnings
 }
 
-// redefiner changes definitions together with their dependents. It has no state of its own.
-type redefiner struct {
-	editor       *editor
-	compiler     *compiler
-	catalogue    *catalogue.Catalogue
-	dependencies *dependencies.Graph
-	statuses     Statuses
-}
-
 // Redefine changes a definition and starts the rebuilds that the change requires. It does not wait for them; Rebuilding
 // reports which are still pending. Errors have a fault.Kind or a SQLSTATE: DependentObjectsStillExist if a dependent
 // would break, and ObjectNotInPrerequisiteState if a dependent would lose rows.
-func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result Redefined, err error) {
+func (s *Service) Redefine(ctx context.Context, change Redefinition) (result Redefined, err error) {
 	var replaced, declared *sqltable.Definition // the declaration that is replaced, and the new one
 	erased := false
 	prepare := func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
-		c := &cascade{redefiner: r, ctx: ctx, change: &change, txn: t, ids: ids}
+		c := &cascade{Service: s, ctx: ctx, change: &change, txn: t, ids: ids}
 		switch {
 		case change.Declare != nil:
-			if replaced, declared, err = r.declare(ctx, &change, replaced, declared); err == nil {
+			if replaced, declared, err = s.declare(ctx, &change, replaced, declared); err == nil {
 				err = c.declare(declared, replaced == nil)
 			}
 		case change.Spec != nil:
@@ -98,7 +88,7 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 		return len(t.Puts) == 0, err
 	}
 	if change.Erase != nil {
-		if err = r.catalogue.ChangeSlowly(ctx, prepare); err != nil && erased {
+		if err = s.catalogue.ChangeSlowly(ctx, prepare); err != nil && erased {
 			err = sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "records of %q may have been deleted, but its "+
 				"materialized views may still have their rows: %s", change.Name, errorMessage(err)).
 				WithHint("Repeat the statement.")
@@ -107,25 +97,25 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 	}
 	// Preparing a declaration may create its topic. Do that before the transaction, which blocks other changes.
 	if change.Declare != nil {
-		if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil {
+		if err := s.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil {
 			return result, err
 		}
-		if replaced, declared, err = r.declare(ctx, &change, nil, nil); err != nil {
+		if replaced, declared, err = s.declare(ctx, &change, nil, nil); err != nil {
 			return result, err
 		}
 	}
-	err = r.catalogue.Change(ctx, prepare)
+	err = s.catalogue.Change(ctx, prepare)
 	return result, err
 }
 
 // declare returns the existing declaration of change.Name, and the new declaration to store. On a retry, replaced and
 // declared are the results of the previous call; on the first call they are nil. declare returns those cached results
 // if the existing declaration has not changed since.
-func (r *redefiner) declare(
+func (s *Service) declare(
 	ctx context.Context, change *Redefinition, replaced, declared *sqltable.Definition,
 ) (present, next *sqltable.Definition, err error) {
 	if change.Replace {
-		present, err = r.compiler.tables.Declaration(ctx, change.Name)
+		present, err = s.compiler.tables.Declaration(ctx, change.Name)
 	}
 	if err != nil || declared != nil && bytes.Equal(bus.EncodeDoc(present), bus.EncodeDoc(replaced)) {
 		return replaced, declared, err
@@ -137,7 +127,7 @@ func (r *redefiner) declare(
 		next = new(*next)
 		next.CanonicalKeys = next.NeedsCanonicalKeys()
 	}
-	next, err = r.compiler.tables.Prepare(ctx, r.compiler.currentNames(ctx), next, change.Replace)
+	next, err = s.compiler.tables.Prepare(ctx, s.compiler.currentNames(ctx), next, change.Replace)
 	return present, next, err
 }
 
@@ -203,7 +193,7 @@ func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.En
 		cmp.Or(e.Rebuild, &e.Version).Spec = own
 		return e, nil
 	}
-	e = c.editor.withoutRebuild(c.txn, q)
+	e = c.withoutRebuild(c.txn, q)
 	own, same := reworded(q)
 	if same { // the edit reverts to the current version's spec, so just cancel any rebuild in progress
 		e.Spec = own

@@ -17,37 +17,37 @@ import (
 //
 // SQL text is not rewritten, so the caller has to replace the statements that use the old name. Until then,
 // non-materialized views that use the old name do not work.
-func (ed *editor) Rename(ctx context.Context, from, to string) error {
-	return ed.catalogue.Alter(ctx, "rename", from, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
-		if _, err := ed.catalogue.Find(to); fault.KindOf(err) != fault.NotFound {
+func (s *Service) Rename(ctx context.Context, from, to string) error {
+	return s.catalogue.Alter(ctx, "rename", from, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if _, err := s.catalogue.Find(to); fault.KindOf(err) != fault.NotFound {
 			return true, cmp.Or[error](err, fault.New(fault.Conflict, "query_exists", "there is a query %q", to))
 		}
-		readers, err := ed.catalogue.Readers(from)
+		readers, err := s.catalogue.Readers(from)
 		if err = cmp.Or(err, authz.CheckQuery(ctx, q), authz.CheckName(ctx, to)); err != nil {
 			return true, err
 		}
 		n := nameChange{from: from, to: to, first: cmp.Or(q.FirstName, from)}
 		for _, reader := range readers {
 			e := n.entry(reader.Entry)
-			if err := cmp.Or(ed.checkContinues(ctx, reader, e), catalogue.Put(t, e)); err != nil {
+			if err := cmp.Or(s.checkContinues(ctx, reader, e), catalogue.Put(t, e)); err != nil {
 				return true, err
 			}
 		}
 		e := n.entry(q.Entry)
-		e.Name, e.FirstName, e.Claim = to, n.first, ed.nameClaim(ctx, to)
+		e.Name, e.FirstName, e.Claim = to, n.first, s.nameClaim(ctx, to)
 		t.Deletes = []string{catalogue.EntryPrefix + from}
-		return false, cmp.Or(ed.checkContinues(ctx, q, e), catalogue.Put(t, e))
+		return false, cmp.Or(s.checkContinues(ctx, q, e), catalogue.Put(t, e))
 	})
 }
 
 // checkContinues checks that the jobs of q can keep their state if newEntry becomes q's catalogue entry. It also
 // returns an error if the caller may not change q.
-func (ed *editor) checkContinues(ctx context.Context, q *catalogue.Query, newEntry catalogue.Entry) error {
+func (s *Service) checkContinues(ctx context.Context, q *catalogue.Query, newEntry catalogue.Entry) error {
 	if authz.CheckQuery(ctx, q) != nil {
 		return fault.New(fault.Forbidden, "forbidden", "a query that the token does not cover reads it")
 	}
 	for _, v := range q.WithEntry(newEntry).Jobs() {
-		p, err := ed.catalogue.Compile(ctx, v)
+		p, err := s.catalogue.Compile(ctx, v)
 		if err == nil {
 			_, err = p.StateNumbers()
 		}
@@ -62,9 +62,9 @@ func (ed *editor) checkContinues(ctx context.Context, q *catalogue.Query, newEnt
 }
 
 // IsReproducible reports whether q has no sink, and q and its dependents can be recomputed without losing rows.
-func (ed *editor) IsReproducible(q *catalogue.Query) bool {
-	all, err := ed.catalogue.WithDependents([]string{q.Name})
-	loses := func(v *catalogue.Query) bool { return ed.losses.Of(v, v, "") != "" }
+func (s *Service) IsReproducible(q *catalogue.Query) bool {
+	all, err := s.catalogue.WithDependents([]string{q.Name})
+	loses := func(v *catalogue.Query) bool { return s.losses.Of(v, v, "") != "" }
 	return err == nil && len(q.Sinks) == 0 && !slices.ContainsFunc(all, loses)
 }
 

@@ -32,7 +32,7 @@ const (
 // handleResend finishes a Create, Edit or Rebuild whose spec failed to compile; refusal is the compile error. If the
 // query already has this spec, the call succeeds without starting a rebuild, and the compile error becomes warnings. If
 // the spec is new, handleResend returns the compile error.
-func (ed *editor) handleResend(
+func (s *Service) handleResend(
 	ctx context.Context, call resend, body []byte, refusal error,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
 	text := usertext.PlainJSON(body)
@@ -43,8 +43,8 @@ func (ed *editor) handleResend(
 	name = root.Member("name").Value.Str
 	// outcome is a warning that explains why no rebuild is running, or "". Only a Rebuild call returns it.
 	var outcome string
-	err = ed.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
-		q, err := ed.catalogue.Find(name)
+	err = s.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		q, err := s.catalogue.Find(name)
 		existing, outcome = false, ""
 		if err != nil {
 			return true, nil
@@ -63,7 +63,7 @@ func (ed *editor) handleResend(
 			return putText(t, q, body)
 		}
 		outcome = rebuildCancelled
-		e := ed.withoutRebuild(t, q)
+		e := s.withoutRebuild(t, q)
 		e.Text = originalText(body)
 		return false, catalogue.Put(t, e)
 	})

@@ -43,14 +43,14 @@ func (s *Service) hasOutdatedPlan(ctx context.Context, q *catalogue.Query) bool 
 }
 
 func (s *Service) hasOutdatedResults(q *catalogue.Query) bool {
-	saved, _, err := checkpoint.Load(s.compiler.docs, q.Shard, q.ID)
+	saved, _, err := checkpoint.Load(s.docs, q.Shard, q.ID)
 	return err == nil && q.HasOutdatedResults(&saved)
 }
 
 // directSourceTopics returns the inputs of q that a source connector writes.
 func (s *Service) directSourceTopics(q *catalogue.Query) (topics []bus.Topic) {
 	for _, input := range q.Parsed.Topics() {
-		if topic, _ := s.compiler.topics.Topic(input.Topic); topic.Source() != "" {
+		if topic, _ := s.topics.Topic(input.Topic); topic.Source() != "" {
 			topics = append(topics, topic)
 		}
 	}

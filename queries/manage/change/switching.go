@@ -14,31 +14,31 @@ import (
 
 // Rebuilding returns the named queries that have not yet switched to their new version, in dependency order. It ignores
 // paused and deleted queries. If a rebuild has failed, the error has the SQLSTATE ObjectNotInPrerequisiteState.
-func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
-	list, err := r.inDependencyOrder(names)
+func (s *Service) Rebuilding(names []string) (pending []string, _ error) {
+	list, err := s.inDependencyOrder(names)
 	if err != nil {
 		return nil, err
 	}
 	// Check the queries in dependency order, to avoid a race. If an upstream query switches to its new version during the
 	// loop, either it or its downstream query is still reported as pending.
 	for _, q := range list {
-		if q, err = r.catalogue.Find(q.Name); fault.KindOf(err) == fault.NotFound || err == nil && q.Paused {
+		if q, err = s.catalogue.Find(q.Name); fault.KindOf(err) == fault.NotFound || err == nil && q.Paused {
 			continue
 		} else if err != nil {
 			return nil, err
 		}
-		outdated, err := r.catalogue.Outdated(newest(q))
+		outdated, err := s.catalogue.Outdated(newest(q))
 		if err != nil {
 			return nil, err
 		}
 		follows := outdated != "" || newest(q).Truncated != nil ||
 			slices.ContainsFunc(q.WriterNames(), func(writer string) bool { return slices.Contains(pending, writer) })
 		if q.Rebuild != nil && !follows {
-			if s, err := r.statuses.StatusOf(q.Rebuild, false); err == nil && s.State == runner.StateFailed {
-				return nil, errRebuildFailed(q.Name, s.Error)
+			if st, err := s.statuses.StatusOf(q.Rebuild, false); err == nil && st.State == runner.StateFailed {
+				return nil, errRebuildFailed(q.Name, st.Error)
 			}
 		}
-		if follows || r.editor.rebuildOf(q) != nil {
+		if follows || s.rebuildOf(q) != nil {
 			pending = append(pending, q.Name)
 		}
 	}
@@ -46,10 +46,10 @@ func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
 }
 
 // WithWriters returns name, followed by the names of all queries that the named query reads, directly or indirectly.
-func (r *redefiner) WithWriters(name string) []string {
+func (s *Service) WithWriters(name string) []string {
 	names := []string{name}
 	for i := 0; i < len(names); i++ {
-		q, err := r.catalogue.Find(names[i])
+		q, err := s.catalogue.Find(names[i])
 		if err != nil { // the query has been deleted, so there is no rebuild to wait for
 			continue
 		}
@@ -63,19 +63,19 @@ func (r *redefiner) WithWriters(name string) []string {
 }
 
 // inDependencyOrder returns the named queries, each after the queries that it reads. It skips unknown names.
-func (r *redefiner) inDependencyOrder(names []string) ([]*catalogue.Query, error) {
+func (s *Service) inDependencyOrder(names []string) ([]*catalogue.Query, error) {
 	wanted := map[string]bool{}
 	for _, name := range names {
 		wanted[name] = true
 	}
-	list, err := r.catalogue.WithDependents(names)
+	list, err := s.catalogue.WithDependents(names)
 	return slices.DeleteFunc(list, func(q *catalogue.Query) bool { return !wanted[q.Name] }), err
 }
 
 // Unsettled returns the names of the queries that are being rebuilt, or that still run with an outdated definition. The
 // set also includes all queries, views and tables that these queries depend on.
-func (r *redefiner) Unsettled() (map[string]bool, error) {
-	all, err := r.catalogue.All()
+func (s *Service) Unsettled() (map[string]bool, error) {
+	all, err := s.catalogue.All()
 	byName, names := map[string]*catalogue.Query{}, map[string]bool{}
 	for _, q := range all {
 		byName[q.Name] = q
@@ -97,7 +97,7 @@ func (r *redefiner) Unsettled() (map[string]bool, error) {
 		}
 	}
 	for _, q := range all {
-		if !r.isSettled(q) {
+		if !s.isSettled(q) {
 			add(byName[q.Name])
 		}
 	}
@@ -106,9 +106,9 @@ func (r *redefiner) Unsettled() (map[string]bool, error) {
 
 // isSettled reports whether q is up to date: it is not being rebuilt, and none of its direct inputs has been redefined,
 // rebuilt or truncated since q was planned.
-func (r *redefiner) isSettled(q *catalogue.Query) bool {
-	writer, err := r.catalogue.Outdated(q)
-	return err == nil && writer == "" && q.Rebuild == nil && q.Truncated == nil && r.compiler.tables.Outdated(q) == ""
+func (s *Service) isSettled(q *catalogue.Query) bool {
+	writer, err := s.catalogue.Outdated(q)
+	return err == nil && writer == "" && q.Rebuild == nil && q.Truncated == nil && s.compiler.tables.Outdated(q) == ""
 }
 
 func errRebuildFailed(name, cause string) error {
@@ -119,20 +119,20 @@ func errRebuildFailed(name, cause string) error {
 
 // AwaitSwitch waits until at least one of the named queries is no longer waiting to switch to a new version (see
 // Rebuilding). It returns the queries that are still pending. If ctx ends first, it returns all of them, and no error.
-func (r *redefiner) AwaitSwitch(ctx context.Context, names []string) (pending []string, err error) {
+func (s *Service) AwaitSwitch(ctx context.Context, names []string) (pending []string, err error) {
 	// Poll, because the catalogue does not change when a rebuild fails or when the old version's logs are closed.
 	const failureCheck = 50 * time.Millisecond
-	if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil && ctx.Err() == nil {
+	if err := s.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil && ctx.Err() == nil {
 		return nil, err
 	}
 	for {
-		changed := r.catalogue.Changed()
-		if pending, err = r.Rebuilding(names); err != nil || len(pending) < len(names) || len(names) == 0 {
+		changed := s.catalogue.Changed()
+		if pending, err = s.Rebuilding(names); err != nil || len(pending) < len(names) || len(names) == 0 {
 			return pending, err
 		}
 		select {
 		case <-changed:
-		case <-r.editor.clock.After(failureCheck + time.Duration(len(names))*time.Millisecond):
+		case <-s.clock.After(failureCheck + time.Duration(len(names))*time.Millisecond):
 		case <-ctx.Done():
 			return pending, nil
 		}

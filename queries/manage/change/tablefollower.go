@@ -3,15 +3,12 @@ package change
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 
 	"leat/internal/fault"
 	"leat/internal/howto"
-	"leat/log/bus"
 	"leat/queries/engine/monitor"
-	"leat/queries/manage/internal/runner"
 	"leat/queries/plan"
 	"leat/queries/plan/tablechange"
 	"leat/queries/sink"
@@ -30,22 +27,10 @@ import (
 //     Only later rows get the new type.
 //   - Otherwise the query's status tells the user what to edit.
 
-// tableFollower adapts the queries of this node to schema changes of their source tables, in place or by a rebuild.
-// Only the rebuilder's goroutine calls it, so this node never adapts a query and advances its rebuild concurrently.
-type tableFollower struct {
-	runs         runner.Runs
-	readerGuard  *readerGuard
-	startRebuild func(ctx context.Context, q *catalogue.Query) error
-	logger       *slog.Logger
-	docs         bus.ShardedDocs
-	catalogue    *catalogue.Catalogue
-	compiler     *compiler
-}
-
 // blockedMonitor returns the monitor of version v if its job is blocked on this node by a table change. Otherwise it
 // returns nil.
-func (tf *tableFollower) blockedMonitor(v *catalogue.Query) *monitor.Monitor {
-	if r := tf.runs.Find(v.ID); r != nil && r.Monitor().TablesHaveChanged() {
+func (rb *rebuilder) blockedMonitor(v *catalogue.Query) *monitor.Monitor {
+	if r := rb.runner.Find(v.ID); r != nil && r.Monitor().TablesHaveChanged() {
 		return r.Monitor()
 	}
 	return nil
@@ -53,21 +38,21 @@ func (tf *tableFollower) blockedMonitor(v *catalogue.Query) *monitor.Monitor {
 
 // followTables adapts q if a schema change in a source table has blocked its job. If q cannot be adapted, followTables
 // adds advice for the user to the query's status. It reports whether q's catalogue entry may have been updated.
-func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (changed bool, err error) {
+func (rb *rebuilder) followTables(ctx context.Context, q *catalogue.Query) (changed bool, err error) {
 	advice := "it is being rebuilt, and then continues by itself"
-	if v := newest(q); tf.blockedMonitor(v) != nil {
-		if advice, err = tf.followChange(ctx, q, v); advice == "" {
+	if v := newest(q); rb.blockedMonitor(v) != nil {
+		if advice, err = rb.followChange(ctx, q, v); advice == "" {
 			return true, err
 		}
-	} else if storedfailure.Exists(tf.docs, q.Rebuild) {
+	} else if storedfailure.Exists(rb.docs, q.Rebuild) {
 		subject := monitor.SubjectOf(q)
 		advice = fmt.Sprintf(`its rebuild has failed, and %s says why: correct the %s with %s`,
 			howto.ShowQuery.For(q.Name), subject.Definition(), subject.Rebuild())
-	} else if v.Shard != q.Shard && tf.runs.Find(v.ID) == nil {
+	} else if v.Shard != q.Shard && rb.runner.Find(v.ID) == nil {
 		advice = fmt.Sprintf(`it is being rebuilt on another node, and %s says how that goes`, howto.ShowQuery.For(q.Name))
 	}
 	for _, v := range q.Jobs() {
-		if held := tf.blockedMonitor(v); held != nil {
+		if held := rb.blockedMonitor(v); held != nil {
 			held.AdviseOnChange(advice)
 		}
 	}
@@ -75,12 +60,12 @@ func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (
 }
 
 // followChange adapts version v of q to its changed tables. If it cannot, it returns advice for the user.
-func (tf *tableFollower) followChange(ctx context.Context, q, v *catalogue.Query) (advice string, err error) {
-	old, err := tf.catalogue.Compile(ctx, v)
+func (rb *rebuilder) followChange(ctx context.Context, q, v *catalogue.Query) (advice string, err error) {
+	old, err := rb.catalogue.Compile(ctx, v)
 	if err != nil {
 		return "", err
 	}
-	present, err := old.PresentTables(tf.compiler.currentTables(ctx))
+	present, err := old.PresentTables(rb.compiler.currentTables(ctx))
 	if err != nil {
 		return "", err
 	}
@@ -93,7 +78,7 @@ func (tf *tableFollower) followChange(ctx context.Context, q, v *catalogue.Query
 		return fmt.Sprintf("it reads old records too, which keep their label, so name both labels in the %s with %s",
 			subject.Definition(), subject.Rebuild()), nil
 	case change.Effect != tablechange.Relabeled:
-		if obstacle, err = tf.followColumns(ctx, q, old, present, change); obstacle == "" {
+		if obstacle, err = rb.followColumns(ctx, q, old, present, change); obstacle == "" {
 			return "", err
 		}
 	}
@@ -103,11 +88,11 @@ func (tf *tableFollower) followChange(ctx context.Context, q, v *catalogue.Query
 
 // followColumns adapts the newest version of q to changed columns or keys, or returns the reason why it cannot. old is
 // the plan of that version.
-func (tf *tableFollower) followColumns(
+func (rb *rebuilder) followColumns(
 	ctx context.Context, q *catalogue.Query, old *plan.Plan, present spec.PinnedTables, change tablechange.Change,
 ) (obstacle string, err error) {
 	v := newest(q)
-	dependents, err := tf.catalogue.Dependents(q.Name)
+	dependents, err := rb.catalogue.Dependents(q.Name)
 	if err != nil {
 		return "", err
 	}
@@ -116,17 +101,17 @@ func (tf *tableFollower) followColumns(
 		(change.Effect <= tablechange.Retyped || change.Effect == tablechange.Converted && old.IsStateless())
 	var refusal error
 	if mayAdopt && !change.Rewrites {
-		if refusal = tf.adoptTables(ctx, q, old, present); !isRefusal(refusal) {
+		if refusal = rb.adoptTables(ctx, q, old, present); !isRefusal(refusal) {
 			return "", refusal
 		}
 	}
-	if obstacle, err = tf.compiler.checkSpec(ctx, v, old); obstacle == "" && err == nil {
-		obstacle, err = tf.rebuildForChange(ctx, q, change, dependents)
+	if obstacle, err = rb.compiler.checkSpec(ctx, v, old); obstacle == "" && err == nil {
+		obstacle, err = rb.rebuildForChange(ctx, q, change, dependents)
 	} else if change.Effect == tablechange.Converted {
 		mayAdopt = false
 	}
 	if obstacle != "" && mayAdopt && change.Rewrites {
-		if refusal = tf.adoptTables(ctx, q, old, present); !isRefusal(refusal) {
+		if refusal = rb.adoptTables(ctx, q, old, present); !isRefusal(refusal) {
 			return "", refusal
 		}
 	}
@@ -138,7 +123,7 @@ func (tf *tableFollower) followColumns(
 
 // rebuildForChange starts a rebuild of q, whose spec must be compatible with the current table schemas. If a rebuild is
 // rejected, or might lose or duplicate rows or break a downstream query, it returns the reason instead.
-func (tf *tableFollower) rebuildForChange(
+func (rb *rebuilder) rebuildForChange(
 	ctx context.Context, q *catalogue.Query, change tablechange.Change, dependents []*catalogue.Query,
 ) (obstacle string, err error) {
 	if change.Converts && dependents != nil {
@@ -150,11 +135,11 @@ func (tf *tableFollower) rebuildForChange(
 		}
 	}
 	// A rebuild can be refused, for example because the sink's topic rejects the new schema.
-	if err = tf.startRebuild(ctx, q); isRefusal(err) {
+	if err = rb.startRebuild(ctx, q); isRefusal(err) {
 		return err.Error(), nil
 	}
 	if err == nil {
-		tf.logger.Info("queries: a query is rebuilt", "query", q.Name, "reason", change.String())
+		rb.node.Logger.Info("queries: a query is rebuilt", "query", q.Name, "reason", change.String())
 	}
 	return "", err
 }

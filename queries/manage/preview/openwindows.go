@@ -11,15 +11,12 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/manage/status"
 	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/relation"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
 )
-
-// maxOpenBytes is the largest state that OpenWindows accepts, because it restores a copy of the state in memory.
-const maxOpenBytes = 64 << 20
 
 // OpenRows holds the rows that a query's open windows would emit if they were closed now, based on the query's last
 // saved state.
@@ -40,7 +37,7 @@ func (pv *Previewer) OpenWindows(ctx context.Context, name string, limit int) (O
 	if err != nil {
 		return OpenRows{}, err
 	}
-	if !hasWindows(q) {
+	if !status.HasWindows(q) {
 		return OpenRows{}, fault.New(fault.Unprocessable, "not_grouped", "query %q has no windows", name)
 	}
 	compiled, err := pv.catalogue.Compile(ctx, q)
@@ -53,7 +50,7 @@ func (pv *Previewer) OpenWindows(ctx context.Context, name string, limit int) (O
 			return OpenRows{Watermark: at.Advanced}, err
 		}
 		at = *at.SavedEpoch()
-		if at.StateBytes > maxOpenBytes {
+		if at.StateBytes > status.MaxOpenBytes {
 			return OpenRows{}, fault.New(fault.Unprocessable, "state_too_large",
 				"query %q has %d bytes of state, too many to look into its open windows", name, at.StateBytes)
 		}
@@ -67,24 +64,6 @@ func (pv *Previewer) OpenWindows(ctx context.Context, name string, limit int) (O
 			return OpenRows{}, fmt.Errorf("open windows of query %q: %w", name, err)
 		}
 	}
-}
-
-// CanShowOpenWindows reports whether OpenWindows would accept q, given that its state is stateBytes large.
-func CanShowOpenWindows(q *catalogue.Query, stateBytes int64) bool {
-	return hasWindows(q) && stateBytes <= maxOpenBytes
-}
-
-// hasWindows reports whether q's results come from a windowed aggregation.
-func hasWindows(q *catalogue.Query) bool {
-	rows := q.Parsed.Tree()
-	if !q.Parsed.Optimized || q.Parsed.Rows.IsTable() {
-		// Only the last stage counts, except in an optimized stream query, where the optimizer may have added stages after
-		// the one with the windows.
-		rows = rows[len(rows)-1:]
-	}
-	return slices.ContainsFunc(rows, func(n *relation.Node) bool {
-		return n.Windowed || relation.Has[relation.Windows](n)
-	})
 }
 
 // errEnoughRows stops the job when the limit of rows has been reached.
@@ -112,7 +91,7 @@ func (pv *Previewer) flushWindows(
 	options.FixedEpochs = true
 	config := pv.withMemoryLimits(ctx, engine.Config{
 		ID: q.ID, Owner: "copy", Shard: q.Shard, StateNumbers: q.StateNumbers, Plan: boundedPlan(compiled),
-		Topics: copied, Docs: copied, Values: pv.config.Values(ctx), Clock: pv.node.Clock,
+		Topics: copied, Docs: copied, Values: engine.BindValues(ctx, pv.config.Values), Clock: pv.node.Clock,
 		Options: options, Transient: true,
 	})
 	if config.Meter != nil {

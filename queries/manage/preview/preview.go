@@ -16,6 +16,9 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/monitor"
+	"leat/queries/manage/change"
+	"leat/queries/manage/internal/runner"
+	"leat/queries/manage/status"
 	"leat/queries/node/statebudget"
 	"leat/queries/node/supervisor"
 	"leat/queries/node/workload"
@@ -66,15 +69,13 @@ type Config struct {
 	Options    engine.Options
 	Budget     *statebudget.Budget // the memory budget shared with running queries; nil if there is none
 	StateBytes int64               // limit on the state size of one job
-	// Values returns the key-value namespaces for lookups, or nil if there are none. Reads from them are canceled when
-	// ctx ends.
-	Values func(ctx context.Context) engine.Values
-	// Names returns the environment that resolves the names of queries and tables in a spec.
-	Names func(ctx context.Context) plan.Names
-	// AwaitWriters waits until the given upstream queries have started.
-	AwaitWriters func(ctx context.Context, reads spec.Pinned) error
-	// LatestCheckpoint returns q's checkpoint, including uncommitted progress if q runs on this node.
-	LatestCheckpoint func(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error)
+	Values     engine.Namespaces   // for lookups; nil if there are none
+	Changes    *change.Service
+	Runner     *runner.Runner
+	Statuses   *status.Reader
+	// DryRun makes a preview fail instead of waiting for an upstream query, because the queries created in a dry run
+	// never start.
+	DryRun bool
 }
 
 // Previewer runs previews. It is safe for concurrent use.
@@ -98,19 +99,19 @@ func New(c Config) *Previewer {
 //
 // Its errors have a fault.Kind. They come from compiling the spec or from reading the log.
 func (pv *Previewer) Preview(ctx context.Context, body []byte, records, limit int) (Result, error) {
-	if err := authz.CheckPreview(ctx, body, pv.config.Names(ctx).SinkKinds); err != nil {
+	if err := authz.CheckPreview(ctx, body, pv.config.Changes.PlanNames(ctx).SinkKinds); err != nil {
 		return Result{}, err
 	}
 	return pv.preview(ctx, spec.Text(body), records, limit)
 }
 
 func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, limit int) (Result, error) {
-	names := pv.config.Names(ctx)
+	names := pv.config.Changes.PlanNames(ctx)
 	compiled, _, problems := names.CompileDraft(ctx, draft)
 	if len(problems) > 0 {
 		return Result{}, problems.Fault()
 	}
-	if err := pv.config.AwaitWriters(ctx, compiled.Reads()); err != nil {
+	if err := pv.awaitWriters(ctx, compiled.Reads()); err != nil {
 		return Result{}, fault.New(fault.Unavailable, "not_ready", "a query that the spec reads has not started: %v", err)
 	}
 	topics, _, err := pv.config.Writers.Open(ctx, compiled, false)
@@ -145,7 +146,7 @@ func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	options := pv.config.Options
 	options.FixedEpochs, options.StateLimit = true, cmp.Or(options.StateLimit, maxPreviewState)
 	config := pv.withMemoryLimits(ctx, engine.Config{
-		Plan: bounded, Values: pv.config.Values(ctx), Clock: pv.node.Clock, Options: options,
+		Plan: bounded, Values: engine.BindValues(ctx, pv.config.Values), Clock: pv.node.Clock, Options: options,
 	})
 	last, err := engine.RunScratch(ctx, config, topics,
 		engine.Output{Results: kept.add, Late: late.add, DeadLetters: dead.add})
@@ -192,7 +193,7 @@ func (pv *Previewer) specWarnings(ctx context.Context, names plan.Names, compile
 // of a continuous query, this spec may lack a name, and its state may be unbounded. The permissions in ctx apply (see
 // authz.WithAccess and authz.WithSchemasOf). The errors of CompileRun have a fault.Kind.
 func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, error) {
-	names := pv.config.Names(ctx)
+	names := pv.config.Changes.PlanNames(ctx)
 	names.Limited = true
 	if err := authz.CheckPreview(ctx, body, names.SinkKinds); err != nil {
 		return nil, nil, err
@@ -272,7 +273,7 @@ func (pv *Previewer) incompleteInputNotice(s *plan.Source, copying []string) str
 		return ""
 	}
 	if q, err := pv.catalogue.Find(s.Writer.Name); err == nil {
-		if saved, _, err := pv.config.LatestCheckpoint(q); err == nil && saved.CatchUp != nil {
+		if saved, _, err := pv.config.Statuses.LatestCheckpoint(q); err == nil && saved.CatchUp != nil {
 			return fmt.Sprintf("query %q is still catching up, so its results are not complete", q.Name)
 		}
 	}
@@ -324,4 +325,14 @@ func (p *previewRows) add(row []byte) error {
 		p.rows = append(p.rows, slices.Clone(row))
 	}
 	return nil
+}
+
+// awaitWriters waits until the upstream queries in reads have started. In a dry run it checks without waiting.
+func (pv *Previewer) awaitWriters(ctx context.Context, reads spec.Pinned) error {
+	if pv.config.DryRun {
+		cancelled, cancel := context.WithCancel(ctx)
+		cancel()
+		ctx = cancelled
+	}
+	return pv.config.Runner.AwaitWriters(ctx, reads)
 }

@@ -39,26 +39,26 @@ type computedAge struct {
 
 // Stale says how old the result of a query is, and why. It returns nil if the result is fresh, or if there is no such
 // query. It is cheap enough to be called for every read of a view.
-func (ar *ageReader) Stale(name string) *monitor.Stale {
-	outage := ar.Outage(name)
+func (sr *Reader) Stale(name string) *monitor.Stale {
+	outage := sr.Outage(name)
 	if outage != nil && outage.Reason == string(bus.DiskHangs) { // return early: reading from a hung disk would block
 		return outage
 	}
-	q, err := ar.catalogue.Find(name)
+	q, err := sr.catalogue.Find(name)
 	if err != nil {
 		return nil
 	}
-	return withOutage(ar.StaleOf(q), outage)
+	return withOutage(sr.StaleOf(q), outage)
 }
 
 // StaleOf is like Stale, but ignores unavailable shards. It is for SQL statements, which check the availability of
 // their shards themselves.
-func (ar *ageReader) StaleOf(q *catalogue.Query) *monitor.Stale {
-	entry, ok := ar.cache.byName.Load(q.Name)
+func (sr *Reader) StaleOf(q *catalogue.Query) *monitor.Stale {
+	entry, ok := sr.ages.byName.Load(q.Name)
 	if !ok {
-		entry, _ = ar.cache.byName.LoadOrStore(q.Name, &ageCacheEntry{})
+		entry, _ = sr.ages.byName.LoadOrStore(q.Name, &ageCacheEntry{})
 	}
-	v, now := entry.(*ageCacheEntry), ar.node.Clock.Now()
+	v, now := entry.(*ageCacheEntry), sr.node.Clock.Now()
 	last := v.last.Load()
 	switch {
 	case last == nil || last.revision != q.Revision:
@@ -74,26 +74,26 @@ func (ar *ageReader) StaleOf(q *catalogue.Query) *monitor.Stale {
 	if newer := v.last.Load(); newer != last && newer.revision == q.Revision {
 		return newer.stale(now)
 	}
-	next, ttl := &computedAge{staleness: *ar.newAgeCalculator().of(q), revision: q.Revision}, freshAgeTTL
+	next, ttl := &computedAge{staleness: *sr.newAgeCalculator().of(q), revision: q.Revision}, freshAgeTTL
 	if next.cause.Reason != "" {
 		ttl = staleAgeTTL
 	}
 	// Computing an age is slow while a shard elects a leader. Cache the age for at least ten times as long as it took
 	// to compute, so that most calls stay fast.
-	done := ar.node.Clock.Now()
+	done := sr.node.Clock.Now()
 	next.expires = done.Add(max(ttl, 10*done.Sub(now)))
 	v.last.Store(next)
 	return next.stale(done)
 }
 
 // PruneAges drops the cached ages of all queries that are not in list. list has to be sorted by name.
-func (ar *ageReader) PruneAges(list []*catalogue.Query) {
-	ar.cache.byName.Range(func(name, _ any) bool {
+func (sr *Reader) PruneAges(list []*catalogue.Query) {
+	sr.ages.byName.Range(func(name, _ any) bool {
 		_, found := slices.BinarySearchFunc(list, name.(string), func(q *catalogue.Query, name string) int {
 			return strings.Compare(q.Name, name)
 		})
 		if !found {
-			ar.cache.byName.Delete(name)
+			sr.ages.byName.Delete(name)
 		}
 		return true
 	})

@@ -15,7 +15,7 @@ import (
 // addDependencies adds to status s the names of q's downstream queries, and warnings about q's upstream queries.
 func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 	if q.Role == catalogue.Current {
-		if s.Readers, err = sr.config.Readers(q.Name); err != nil {
+		if s.Readers, err = sr.config.Dependencies.Readers(q.Name); err != nil {
 			return err
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"leat/queries/node/supervisor"
 	"leat/queries/stored/catalogue"
 )
 
@@ -32,22 +31,18 @@ type Sample struct {
 // history keeps samples of all queries in memory. Each node has its own history, which starts empty when the node
 // starts.
 type history struct {
-	catalogue *catalogue.Catalogue
-	status    func(q *catalogue.Query, withAges bool) (Status, error)
-	node      supervisor.Node
-
 	mu      sync.Mutex
 	samples map[string][]Sample // the samples of each query, keyed by query ID
 }
 
 // History returns the samples of a query, oldest first. The last sample holds the current counters. For a query created
 // in the last hour, a zero sample is prepended, so that a chart also shows the rows read before the first real sample.
-func (h *history) History(name string) ([]Sample, error) {
-	q, err := h.catalogue.Find(name)
+func (sr *Reader) History(name string) ([]Sample, error) {
+	q, err := sr.catalogue.Find(name)
 	if err != nil {
 		return nil, err
 	}
-	last, err := h.sample(q)
+	last, err := sr.sample(q)
 	if err != nil {
 		return nil, err
 	}
@@ -55,15 +50,15 @@ func (h *history) History(name string) ([]Sample, error) {
 	if last.TimeMs-q.CreatedMs < time.Hour.Milliseconds() {
 		samples = append(samples, Sample{TimeMs: q.CreatedMs})
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return append(append(samples, h.samples[q.ID]...), last), nil
+	sr.history.mu.Lock()
+	defer sr.history.mu.Unlock()
+	return append(append(samples, sr.history.samples[q.ID]...), last), nil
 }
 
-func (h *history) sample(q *catalogue.Query) (Sample, error) {
-	status, err := h.status(q, false)
+func (sr *Reader) sample(q *catalogue.Query) (Sample, error) {
+	status, err := sr.StatusOf(q, false)
 	s := Sample{
-		TimeMs: h.node.Clock.Now().UnixMilli(), In: status.Rows.In, Late: status.Rows.Late,
+		TimeMs: sr.node.Clock.Now().UnixMilli(), In: status.Rows.In, Late: status.Rows.Late,
 		DeadLettered: status.Rows.DeadLettered, FailedPanes: status.Rows.FailedPanes, Out: status.Rows.Out,
 	}
 	for _, p := range status.Partitions {
@@ -73,22 +68,22 @@ func (h *history) sample(q *catalogue.Query) (Sample, error) {
 }
 
 // RunHistory periodically takes a sample of every query until ctx ends. It skips queries that cannot be read.
-func (h *history) RunHistory(ctx context.Context) {
-	h.node.Repeat(ctx, sampleInterval, slog.LevelDebug, "queries: the history of a query has a gap", func() error {
-		list, failed := h.catalogue.All()
+func (sr *Reader) RunHistory(ctx context.Context) {
+	sr.node.Repeat(ctx, sampleInterval, slog.LevelDebug, "queries: the history of a query has a gap", func() error {
+		list, failed := sr.catalogue.All()
 		next := make(map[string][]Sample, len(list))
 		for _, q := range list {
-			s, err := h.sample(q)
+			s, err := sr.sample(q)
 			if err != nil {
 				failed = fmt.Errorf("query %q: %w", q.Name, err)
 				continue
 			}
-			kept := h.samples[q.ID] // no lock: only this goroutine writes the map
+			kept := sr.history.samples[q.ID] // no lock: only this goroutine writes the map
 			next[q.ID] = append(slices.Clip(kept[max(0, len(kept)-maxSamples+1):]), s)
 		}
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.samples = next
+		sr.history.mu.Lock()
+		defer sr.history.mu.Unlock()
+		sr.history.samples = next
 		return failed
 	})
 }

@@ -7,20 +7,22 @@ import (
 	"time"
 
 	"leat/log/bus"
+	"leat/queries/manage/internal/runner"
 	"leat/queries/node/supervisor"
 	"leat/queries/querytest"
 	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 func TestHistoryForgetsDeletedQueries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)
-		h := &history{
-			catalogue: catalogue.New(b, b, nil, nil, nil),
-			status:    func(*catalogue.Query, bool) (Status, error) { return Status{}, nil },
-			node:      supervisor.Node{Clock: querytest.BubbleClock{}, Logger: slog.New(slog.DiscardHandler)},
-		}
+		node := supervisor.Node{Clock: querytest.BubbleClock{}, Logger: slog.New(slog.DiscardHandler)}
+		h := NewReader(Config{
+			Node: node, Topics: b, Docs: b, Catalogue: catalogue.New(b, b, nil, nil, nil), Checkpoints: &checkpoint.Cache{},
+			Runner: runner.New(runner.Config{Node: node}),
+		})
 		background := supervisor.NewGroup(t.Context())
 		defer background.Close()
 		background.Go(h.RunHistory)
@@ -34,9 +36,9 @@ func TestHistoryForgetsDeletedQueries(t *testing.T) {
 				return false, catalogue.Put(txn, catalogue.Entry{Name: "q", Version: v})
 			})
 			time.Sleep(time.Minute)
-			h.mu.Lock()
-			got := len(h.samples)
-			h.mu.Unlock()
+			h.history.mu.Lock()
+			got := len(h.history.samples)
+			h.history.mu.Unlock()
 			if err != nil || got != want {
 				t.Errorf("%d queries have samples, want %d; %v", got, want, err)
 			}

@@ -12,7 +12,6 @@ import (
 	"leat/internal/readscope"
 	"leat/queries/engine/monitor"
 	"leat/queries/manage/internal/runner"
-	"leat/queries/manage/preview"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
@@ -52,7 +51,7 @@ func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 		Partitions: sourcePartitions(compiled, s.Partitions), HasState: s.StateBytes > 0, Now: sr.node.Clock.Now(),
 		CatchingUp:   s.CatchingUp != nil,
 		Draining:     s.Draining,
-		ShowsOpen:    preview.CanShowOpenWindows(q, s.StateBytes),
+		ShowsOpen:    canShowOpenWindows(q, s.StateBytes),
 		Transaction:  sr.awaitedTransaction(q, &s).wait(),
 		Remedy:       func() string { return names.WaitRemedy(ctx, compiled) },
 		WriterRemedy: func() string { return sr.writerRemedy(ctx, names, compiled) },
@@ -89,7 +88,7 @@ func (sr *Reader) writerRemedy(ctx context.Context, names plan.Names, reader *pl
 
 // planOf returns the plan of q. It reuses the job's plan if q runs on this node, and otherwise compiles q.
 func (sr *Reader) planOf(ctx context.Context, q *catalogue.Query) (*plan.Plan, error) {
-	if r := sr.config.Runs.Find(q.ID); r != nil {
+	if r := sr.config.Runner.Find(q.ID); r != nil {
 		if p := r.Monitor().Plan(); p != nil {
 			return p, nil
 		}

@@ -22,49 +22,49 @@ type Health interface {
 
 // Outage returns a staleness report if the named query depends on a shard that this node cannot serve, and otherwise
 // nil. Unlike the other causes of staleness, an outage can differ between nodes.
-func (ar *ageReader) Outage(name string) *monitor.Stale {
-	if ar.health == nil {
+func (sr *Reader) Outage(name string) *monitor.Stale {
+	if sr.config.Health == nil {
 		return nil
 	}
-	outages := ar.health.Outages()
-	return monitor.StaleByOutage(outages, ar.health.Age, func(shard uint64) bool {
-		q, err := ar.catalogue.Find(name)
+	outages := sr.config.Health.Outages()
+	return monitor.StaleByOutage(outages, sr.config.Health.Age, func(shard uint64) bool {
+		q, err := sr.catalogue.Find(name)
 		if err != nil {
 			return false
 		}
 		// An unavailable input shard stops the job only if the shard has no leader at all, or if the job runs on this
 		// node. A job on another node may still reach the shard.
-		stopsJob := outages[shard].Reason == bus.NoLeader || ar.node.Leads(q.Shard)
-		return q.Shard == shard || stopsJob && ar.readsShard(q, shard, map[string]bool{})
+		stopsJob := outages[shard].Reason == bus.NoLeader || sr.node.Leads(q.Shard)
+		return q.Shard == shard || stopsJob && sr.readsShard(q, shard, map[string]bool{})
 	})
 }
 
 // OutageChanged returns a channel that is closed when Outage may have changed.
-func (ar *ageReader) OutageChanged() <-chan struct{} {
-	if ar.health == nil {
+func (sr *Reader) OutageChanged() <-chan struct{} {
+	if sr.config.Health == nil {
 		return nil
 	}
-	return ar.health.ServingChanged()
+	return sr.config.Health.ServingChanged()
 }
 
 // readsShard reports whether q reads a partition in shard, directly or through upstream queries. It skips the queries
 // in visited.
-func (ar *ageReader) readsShard(q *catalogue.Query, shard uint64, visited map[string]bool) bool {
+func (sr *Reader) readsShard(q *catalogue.Query, shard uint64, visited map[string]bool) bool {
 	if q.Parsed == nil || visited[q.Name] {
 		return false
 	}
 	visited[q.Name] = true
 	for _, in := range plan.SourcesOf(q.Parsed) {
-		topic, _ := ar.topics.Topic(in.Topic)
+		topic, _ := sr.topics.Topic(in.Topic)
 		for p := range topic.Partitions {
-			if at, _ := ar.health.Locate(in.Topic, p); at.Shard == shard {
+			if at, _ := sr.config.Health.Locate(in.Topic, p); at.Shard == shard {
 				return true
 			}
 		}
 		if in.Writer == nil {
 			continue
 		}
-		if writer, err := ar.catalogue.Find(in.Writer.Name); err == nil && ar.readsShard(writer, shard, visited) {
+		if writer, err := sr.catalogue.Find(in.Writer.Name); err == nil && sr.readsShard(writer, shard, visited) {
 			return true
 		}
 	}

@@ -4,6 +4,7 @@ package status
 
 import (
 	"leat/log/bus"
+	"leat/queries/manage/internal/dependencies"
 	"leat/queries/manage/internal/runner"
 	"leat/queries/node/supervisor"
 	"leat/queries/results/writers"
@@ -17,21 +18,18 @@ import (
 
 // Config configures a Reader.
 type Config struct {
-	Node        supervisor.Node
-	Topics      bus.Topics
-	Docs        bus.Documents
-	Spaces      sink.Namespaces
-	Catalogue   *catalogue.Catalogue
-	Checkpoints *checkpoint.Cache
-	Tables      *sqlcatalog.Catalog
-	Writers     *writers.Index
-	Runs        runner.Runs
-	Mirrors     *mirrors.Reader // nil if there are no Kafka sources
-	Health      Health          // nil if the node always serves all shards
-	// NodeOf returns the name of the node that runs the queries of a shard, or "" if there is none.
-	NodeOf func(shard uint64) string
-	// Readers returns the names of the queries that read the named query.
-	Readers func(name string) ([]string, error)
+	Node         supervisor.Node
+	Topics       bus.Topics
+	Docs         bus.Documents
+	Spaces       sink.Namespaces
+	Catalogue    *catalogue.Catalogue
+	Checkpoints  *checkpoint.Cache
+	Tables       *sqlcatalog.Catalog
+	Writers      *writers.Index
+	Dependencies *dependencies.Graph
+	Runner       *runner.Runner
+	Mirrors      *mirrors.Reader // nil if there are no Kafka sources
+	Health       Health          // nil if the node always serves all shards
 	// DescribeCopy describes this node's on-disk store of keyed state for the query version with the given ID. It may
 	// be nil.
 	DescribeCopy func(id string) CopyStatus
@@ -43,27 +41,20 @@ type Config struct {
 // Reader builds the status of a query from the query's documents and logs. If the query runs on this node, Reader also
 // asks the running job for live data. It is safe for concurrent use.
 type Reader struct {
-	*ageReader // reports stale results
-	*history   // keeps samples of the counters
-
 	config    Config
 	node      supervisor.Node
 	topics    bus.Topics
 	docs      bus.Documents
 	catalogue *catalogue.Catalogue
 	progress  progressReader
+	ages      ageCache
+	history   history
 }
 
 // NewReader returns a Reader. Call it when the node starts: the Reader takes the current time as the node's start time.
 func NewReader(c Config) *Reader {
-	sr := &Reader{
+	return &Reader{
 		config: c, node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue,
 		progress: progressReader{topics: c.Topics, clock: c.Node.Clock, startedAt: c.Node.Clock.Now()},
 	}
-	sr.history = &history{catalogue: c.Catalogue, status: sr.StatusOf, node: c.Node}
-	sr.ageReader = &ageReader{
-		node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, sourceProgress: c.SourceProgress,
-		health: c.Health, mirrors: c.Mirrors,
-	}
-	return sr
 }

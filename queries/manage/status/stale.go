@@ -12,12 +12,10 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/monitor"
 	"leat/queries/manage/internal/runner"
-	"leat/queries/node/supervisor"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/plan/tablechange"
 	"leat/queries/source"
-	"leat/queries/source/mirrors"
 	"leat/queries/source/store"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
@@ -82,38 +80,26 @@ func (st *staleness) stale(now time.Time) *monitor.Stale {
 	return s
 }
 
-// ageReader reports how old the results of queries are. It is safe for concurrent use.
-type ageReader struct {
-	node           supervisor.Node
-	topics         bus.Topics
-	docs           bus.Documents
-	catalogue      *catalogue.Catalogue
-	sourceProgress func(name string) (source.Progress, error) // nil disables staleness checks of sources
-	health         Health                                     // nil if the node always serves all shards
-	mirrors        *mirrors.Reader
-	cache          ageCache
-}
-
 // ageCalculator computes the ages of results at one instant. It reads each source and each query once.
 type ageCalculator struct {
-	*ageReader
+	*Reader
 	now     time.Time
 	queries map[string]*staleness // the ages computed so far, by ID of the query version
 	sources map[string]*source.Progress
 }
 
-func (ar *ageReader) newAgeCalculator() *ageCalculator {
+func (sr *Reader) newAgeCalculator() *ageCalculator {
 	return &ageCalculator{
-		ageReader: ar, now: ar.node.Clock.Now(),
+		Reader: sr, now: sr.node.Clock.Now(),
 		queries: map[string]*staleness{}, sources: map[string]*source.Progress{},
 	}
 }
 
 // mayFollowSource reports whether q may depend on a source: it reads either a source's topic or an upstream query.
-func (ar *ageReader) mayFollowSource(q *catalogue.Query) bool {
-	return ar.sourceProgress != nil && q.Parsed != nil && (len(q.Reads)+len(q.Tables) > 0 ||
+func (sr *Reader) mayFollowSource(q *catalogue.Query) bool {
+	return sr.config.SourceProgress != nil && q.Parsed != nil && (len(q.Reads)+len(q.Tables) > 0 ||
 		slices.ContainsFunc(q.Parsed.Topics(), func(s *spec.Source) bool {
-			topic, _ := ar.topics.Topic(s.Topic)
+			topic, _ := sr.topics.Topic(s.Topic)
 			return topic.Source() != ""
 		}))
 }
@@ -246,7 +232,7 @@ func (g *ageCalculator) source(name string) (*source.Progress, error) {
 	if p := g.sources[name]; p != nil {
 		return p, nil
 	}
-	p, err := g.sourceProgress(name)
+	p, err := g.config.SourceProgress(name)
 	if fault.KindOf(err) == fault.NotFound {
 		p, err = source.Progress{State: source.Deleting}, nil
 	}
@@ -319,7 +305,7 @@ func (g *ageCalculator) addMirror(total *staleness, in *input, topic bus.Topic) 
 	if err != nil {
 		return 0, err
 	}
-	copied, err := g.mirrors.Age(topic)
+	copied, err := g.config.Mirrors.Age(topic)
 	if err != nil {
 		return 0, err
 	}
@@ -389,10 +375,10 @@ func (g *ageCalculator) firstUnapplied(in *input) (record log.Record, ok bool) {
 }
 
 // addStale sets s.Stale. If a source causes the staleness, that cause is also added to s.Waiting and s.Warnings.
-func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
-	g := ar.newAgeCalculator()
+func (sr *Reader) addStale(s *Status, q *catalogue.Query) {
+	g := sr.newAgeCalculator()
 	a := g.of(q)
-	s.Stale = withOutage(a.stale(g.now), ar.Outage(q.Name))
+	s.Stale = withOutage(a.stale(g.now), sr.Outage(q.Name))
 	if s.State != runner.StateRunning {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/activity"
 	"leat/queries/engine/monitor"
 	"leat/queries/manage/internal/runner"
 	"leat/queries/output"
@@ -207,7 +208,7 @@ func (sr *Reader) Get(ctx context.Context, name string) (Status, error) {
 // and up-to-date warnings about those records.
 func (sr *Reader) fullStatus(ctx context.Context, q *catalogue.Query) (Status, error) {
 	for _, v := range q.Jobs() {
-		if r := sr.config.Runs.Find(v.ID); r != nil {
+		if r := sr.config.Runner.Find(v.ID); r != nil {
 			r.Monitor().CheckRecords(ctx)
 		}
 	}
@@ -252,12 +253,12 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 		Name: q.Name, State: runner.StateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
 		Table:   q.Parsed != nil && q.Parsed.Rows.OverTables(),
 		Changes: q.Parsed != nil && q.Parsed.Rows.Changes != relation.AppendOnly,
-		Text:    q.Text, Node: sr.config.NodeOf(q.Shard),
+		Text:    q.Text, Node: sr.config.Runner.NodeOf(q.Shard),
 	}
 	if q.Unreadable == nil {
 		s.Touched, s.SQL = authz.TouchedByQuery(q), sqlStatus(q.Parsed)
 	}
-	r := sr.config.Runs.Find(q.ID)
+	r := sr.config.Runner.Find(q.ID)
 	if r != nil {
 		state, err := r.State()
 		s.State = state
@@ -322,6 +323,14 @@ func (sr *Reader) HasFailed(v *catalogue.Query) bool {
 	return err == nil && s.State == runner.StateFailed
 }
 
+// Activity returns what the job of q has last reported. local is false unless the job runs on this node.
+func (sr *Reader) Activity(q *catalogue.Query) (a activity.Activity, local bool) {
+	if r := sr.config.Runner.Find(q.ID); r != nil {
+		return r.Monitor().Activity(), true
+	}
+	return a, false
+}
+
 // LatestCheckpoint returns q's checkpoint. If q's job runs on this node, the result includes progress that the job has
 // not committed yet. The result shares its slices and maps with other callers.
 func (sr *Reader) LatestCheckpoint(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error) {
@@ -329,7 +338,7 @@ func (sr *Reader) LatestCheckpoint(q *catalogue.Query) (c checkpoint.Checkpoint,
 	if stored != nil {
 		c, version = stored.Checkpoint, stored.Version
 	}
-	if r := sr.config.Runs.Find(q.ID); r != nil && err == nil {
+	if r := sr.config.Runner.Find(q.ID); r != nil && err == nil {
 		c = r.Monitor().Latest(c)
 	}
 	return c, version, err

@@ -10,7 +10,6 @@ import (
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
-	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/sqlcatalog"
 )
@@ -25,11 +24,10 @@ func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string,
 	ctx := t.Context()
 	queries := catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
 	tables := sqlcatalog.New(sqlcatalog.Config{
-		Topics: c.Topics, Docs: c.Docs, Queries: queries, Clock: c.Clock, Allow: authz.CheckTable,
-		AllowQuery: authz.CheckQuery,
-		Preview:    func(ctx context.Context, draft spec.Draft) ([][]byte, error) { return m.SampleOf(ctx, draft) },
+		Topics: c.Topics, Docs: c.Docs, Queries: queries, Clock: c.Clock,
+		Preview: func(ctx context.Context, draft spec.Draft) ([][]byte, error) { return m.Previews.SampleOf(ctx, draft) },
 	})
-	names := m.PlanNames(ctx)
+	names := m.Changes.PlanNames(ctx)
 	names.Joins06, names.Records06 = true, true
 	names.SQLTables = tables.Resolver(ctx, names)
 	if planner != 0 {

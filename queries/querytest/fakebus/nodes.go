@@ -8,7 +8,7 @@ import (
 // TwoNodes describes a cluster in which node "one" leads DataShard and the metadata, and node "two" the other data
 // shard. Both use the same Bus.
 type TwoNodes struct {
-	// Wake has manage.Manager.WakeJob by the name of a node. It must not change while a manager runs.
+	// Wake has runner.Runner.WakeJob by the name of a node. It must not change while a manager runs.
 	Wake map[string]func(id string, watch time.Duration) bool
 }
 

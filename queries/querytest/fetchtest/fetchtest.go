@@ -8,7 +8,7 @@ import (
 	"leat/queries/results"
 )
 
-// Fetcher reads the logs of queries, as manage.Manager does.
+// Fetcher reads the logs of queries, as manage.Manager.Logs does.
 type Fetcher interface {
 	Rows(name string, of output.Log, offset log.Offset, limit int, meter memory.Meter) (results.Rows, error)
 }

@@ -104,7 +104,7 @@ func (w *waiting) awaitTable(ctx context.Context, of *spec.Writer, began time.Ti
 		}
 		return err
 	}
-	stale := w.config.Jobs.Stale(q)
+	stale := w.config.Jobs.StaleOf(q)
 	w.noticeStale(q.Name, stale)
 	if stale != nil && stale.Delays() && !w.patience.Writes {
 		w.until = began.Add(min(w.patience.Most, delayedPatience))
@@ -301,7 +301,7 @@ func (w *waiting) whyHopeless(q *catalogue.Query) string {
 	switch {
 	case q.Paused:
 		return "is paused"
-	case w.config.Jobs.HasFailed(q):
+	case w.hasFailed(q):
 		return "has failed"
 	case time.Now().After(w.until):
 		return "is behind"
@@ -314,14 +314,14 @@ func (w *waiting) givesUp(q *catalogue.Query) bool {
 	why := w.whyHopeless(q)
 	switch {
 	case why != "":
-	case w.futile, w.readsUnpopulated(q), slices.ContainsFunc(w.readers, w.config.Jobs.HasFailed): // waiting is of no use
+	case w.futile, w.readsUnpopulated(q), slices.ContainsFunc(w.readers, w.hasFailed): // waiting is of no use
 		why = "is behind"
 	default:
 		now, err := w.config.Catalogue.Find(q.Name) // it may have been paused or become stale during the wait
 		if err != nil {
 			return false
 		}
-		if stale := w.config.Jobs.Stale(now); stale != nil && stale.Stalled {
+		if stale := w.config.Jobs.StaleOf(now); stale != nil && stale.Stalled {
 			w.noticeStale(q.Name, stale)
 			return true
 		}
@@ -346,7 +346,7 @@ func (w *waiting) readsUnpopulated(q *catalogue.Query) bool {
 		if saved != nil && saved.CatchUp == nil {
 			continue
 		}
-		if writer.Paused || w.config.Jobs.HasFailed(writer) || w.readsUnpopulated(writer) {
+		if writer.Paused || w.hasFailed(writer) || w.readsUnpopulated(writer) {
 			return true
 		}
 	}

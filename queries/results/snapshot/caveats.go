@@ -45,10 +45,7 @@ func (r *Reader) ownCaveats(q *catalogue.Query, seen *checkpoint.Checkpoint) (li
 	if text := r.config.Catalogue.PlannerWarning(q); text != "" {
 		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "has to be rebuilt"})
 	}
-	if r.config.Outdated == nil {
-		return list
-	}
-	if text := r.config.Outdated(q); text != "" {
+	if text := r.config.Tables.Outdated(q); text != "" {
 		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "is outdated"})
 	}
 	return list

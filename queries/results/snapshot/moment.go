@@ -176,7 +176,7 @@ func (m *Moment) futility(cut *moments.Cut) string {
 		if why := m.whyHopeless(q); why != "" {
 			return fmt.Sprintf(`the query of view %q %s; %s says more`, q.Name, why, howto.ShowQuery.For(q.Name))
 		}
-		if stale := m.config.Jobs.Stale(q); stale != nil && stale.Stalled {
+		if stale := m.config.Jobs.StaleOf(q); stale != nil && stale.Stalled {
 			return fmt.Sprintf("view %q is stale: %s; %s", q.Name, stale.Message, stale.Advice)
 		}
 	}

@@ -37,6 +37,8 @@ import (
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
 	"leat/queries/stored/moments"
+	"leat/queries/stored/sqlcatalog"
+	"leat/queries/stored/storedfailure"
 )
 
 // Config has the parts of a node that a Reader uses.
@@ -45,6 +47,7 @@ type Config struct {
 	Docs      bus.Documents
 	Spaces    sink.Namespaces // nil if there are none
 	Catalogue *catalogue.Catalogue
+	Tables    *sqlcatalog.Catalog
 	Views     *view.Views
 	Writers   *writers.Index
 	Moments   *moments.Finder
@@ -58,22 +61,19 @@ type Config struct {
 	ZoneBytes int32
 	// Confirm returns when this node has applied all that a shard had acknowledged before the call.
 	Confirm func(ctx context.Context, shard uint64) error
-	// Values returns the namespaces for the lookups of a run. Their reads end with ctx.
-	Values func(ctx context.Context) engine.Values
-	// Outdated is sqlcatalog.Catalog.Outdated. It may be nil.
-	Outdated func(q *catalogue.Query) string
+	// Values are the namespaces for lookups, or nil if there are none.
+	Values engine.Namespaces
 	// Mirrors is nil if there are no Kafka sources.
 	Mirrors *mirrors.Reader
 	// SourceProgress is source.Manager.Progress. It may be nil.
 	SourceProgress func(name string) (source.Progress, error)
 }
 
-// Jobs reports on the continuous queries.
+// Jobs reports on the continuous queries. status.Reader, in the layer above, implements it.
 type Jobs interface {
 	// Activity returns what the job of a query has last reported. local is false unless it runs on this node.
 	Activity(q *catalogue.Query) (a activity.Activity, local bool)
-	HasFailed(q *catalogue.Query) bool
-	Stale(q *catalogue.Query) *monitor.Stale
+	StaleOf(q *catalogue.Query) *monitor.Stale
 }
 
 // Reader reads the tables of statements. It is safe for concurrent use.
@@ -173,7 +173,7 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	account := workload.NewAccount(ctx)
 	defer account.Release()
 	last, err := engine.RunScratch(ctx, engine.Config{
-		Plan: run.Plan.Once(), Clock: c.Clock, Options: options, Meter: account.Set, Values: c.Values(ctx),
+		Plan: run.Plan.Once(), Clock: c.Clock, Options: options, Meter: account.Set, Values: engine.BindValues(ctx, c.Values),
 	}, topics, out)
 	if run.Counts != nil {
 		*run.Counts = last.Rows
@@ -231,3 +231,5 @@ func (r *Reader) version(w *spec.Writer) (*catalogue.Query, error) {
 	}
 	return q, err
 }
+
+func (r *Reader) hasFailed(q *catalogue.Query) bool { return storedfailure.Exists(r.config.Docs, q) }

@@ -105,7 +105,7 @@ func (r currentRun) closedFewerWindows(saved *checkpoint.Checkpoint) bool {
 }
 
 // isSettled implements run.
-func (r currentRun) isSettled(epoch uint64) bool { return r.Settled(epoch) }
+func (r currentRun) isSettled(epoch uint64) bool { return r.Monitor.Settled(epoch) }
 
 // resultsEnd implements run.
 func (r currentRun) resultsEnd(ctx context.Context) (end log.Offset, ok bool) {

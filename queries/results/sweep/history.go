@@ -10,6 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
@@ -59,7 +60,7 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 					return allHistory(err)
 				}
 			}
-			before, err := s.HighestBefore(ctx, p, int32(partition), start)
+			before, err := engine.HighestBefore(ctx, s.Topics, s.Values, p, int32(partition), start)
 			if err != nil {
 				return allHistory(err)
 			}

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"slices"
 
-	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/engine/monitor"
 	"leat/queries/node/supervisor"
 	"leat/queries/output"
-	"leat/queries/plan"
 	"leat/queries/results/view"
 	"leat/queries/sink"
 	"leat/queries/source/mirrors"
@@ -29,10 +29,8 @@ type Sweeper struct {
 	Docs      bus.DocReader
 	Mirrors   *mirrors.Reader  // may be nil
 	Query     *catalogue.Query // the version, as it was when its run started
-	// Settled reports whether the job has emitted all rows that follow from the records it had read by an epoch.
-	Settled func(epoch uint64) bool
-	// HighestBefore estimates the highest event time of the records before an offset, see engine.HighestBefore.
-	HighestBefore func(ctx context.Context, p *plan.Plan, partition int32, from log.Offset) (dataflow.Time, error)
+	Monitor   *monitor.Monitor // of the query's job
+	Values    engine.Values    // for the lookups of the query; nil if there are no namespaces
 
 	readiness readiness // the state of CaughtUp
 }

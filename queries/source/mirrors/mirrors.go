@@ -22,12 +22,24 @@ const (
 	minQuietMs = 200
 )
 
+// Sources is what queries need to know about the topics of Kafka sources.
+type Sources interface {
+	// Locate says where a partition is, without asking another node.
+	Locate(topic string, p int32) (bus.Location, bool)
+	// Origin returns the kind of source that fills a topic, its connection, and the name of the external topic or table.
+	Origin(topic string) (kind, connection, name string, ok bool)
+	// Await waits until the given topics of the named source have caught up with Kafka; see source.Manager.Await.
+	Await(ctx context.Context, name string, topics []bus.Topic) error
+	// OffsetAtTimestamp finds a record by its producer's timestamp. If ctx ends, the next call continues the search.
+	OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)
+}
+
 // Config has what a Reader needs. Errors are faults.
 type Config struct {
-	Topics bus.Topics
-	Docs   bus.DocReader
-	Now    func() time.Time
-	Locate func(topic string, p int32) (bus.Location, bool)
+	Topics  bus.Topics
+	Docs    bus.DocReader
+	Clock   bus.Clock
+	Sources Sources
 	// Origins returns the mirrors from which queries fill topic, directly or indirectly.
 	Origins func(topic string) ([]bus.Topic, error)
 }
@@ -54,11 +66,11 @@ func NewReader(c Config) *Reader { return &Reader{config: c} }
 
 // load returns the last confirmation of a mirrored partition, or the zero value.
 func (r *Reader) load(mirror bus.Topic, p int32) (confirmation.Partition, error) {
-	at, ok := r.config.Locate(mirror.Name, p)
+	at, ok := r.config.Sources.Locate(mirror.Name, p)
 	if !ok {
 		return confirmation.Partition{}, nil
 	}
-	now, key := r.config.Now(), place{mirror.ID, at.Shard}
+	now, key := r.config.Clock.Now(), place{mirror.ID, at.Shard}
 	r.mu.Lock()
 	if r.cached == nil || now.Sub(r.cleared).Abs() >= cacheTime {
 		r.cached, r.cleared = map[place]loaded{}, now
@@ -102,7 +114,7 @@ func (r *Reader) Age(mirror bus.Topic) (Age, error) {
 // beganMs returns when the source began to copy partition p. That can be later than the creation of the topic, because
 // partitions can be added.
 func (r *Reader) beganMs(mirror bus.Topic, p int32) int64 {
-	at, _ := r.config.Locate(mirror.Name, p)
+	at, _ := r.config.Sources.Locate(mirror.Name, p)
 	position, _ := r.config.Docs.Doc(at.Shard, bus.MirrorKey(mirror.ID, p)) // after an error, the topic's time is used
 	return max(mirror.CreatedMs, position.CreatedMs)
 }
@@ -147,7 +159,7 @@ func (r *Reader) Quiet(
 	}
 	leftMs, end = c.UntilIdleMs(spanMs), c.End
 	if topic, _ := r.config.Topics.Topic(name); !topic.Mirrored {
-		unconfirmedMs := max(0, r.config.Now().UnixMilli()-c.AtMs)
+		unconfirmedMs := max(0, r.config.Clock.Now().UnixMilli()-c.AtMs)
 		var ownMs int64
 		ownMs, end, err = r.config.Topics.Quiet(ctx, name, p, spanMs+unconfirmedMs)
 		leftMs = max(leftMs, min(ownMs, spanMs))
@@ -163,7 +175,7 @@ func (r *Reader) Quiet(
 func (r *Reader) Recovering(name string, idleMs int64) bool {
 	topic, _ := r.config.Topics.Topic(name)
 	for p := range topic.Partitions {
-		if c, needed := r.Confirmed(name, p); needed && !c.IsSettled(r.config.Now().UnixMilli(), idleMs) {
+		if c, needed := r.Confirmed(name, p); needed && !c.IsSettled(r.config.Clock.Now().UnixMilli(), idleMs) {
 			return true
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"leat/internal/fault"
 	"leat/internal/memory"
@@ -16,6 +15,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 
@@ -35,12 +35,9 @@ type Config struct {
 	Topics  TopicAdmin
 	Docs    bus.Documents
 	Queries *catalogue.Catalogue
-	Clock   interface{ Now() time.Time }
+	Clock   bus.Clock
 	// Settings returns those of a topic. If it is nil, a topic counts as compacted once it has been.
 	Settings func(topic string) (bus.TopicSettings, error)
-	// Allow and AllowQuery return an error unless the caller may read a topic, a namespace or a view, or else a query.
-	Allow      func(ctx context.Context, name string) error
-	AllowQuery func(context.Context, *catalogue.Query) error
 	// Preview returns rows that a query makes of the newest records.
 	Preview func(ctx context.Context, query spec.Draft) ([][]byte, error)
 	// Caches counts the descriptions of tables. It may be nil.
@@ -116,7 +113,7 @@ func (l *lookup) Resolve(r sqltable.Request) (*sqltable.Definition, error) {
 			return d, err
 		}
 	}
-	if err := l.config.Allow(l.ctx, r.Name); err != nil { // the answer is the same as if the topic existed
+	if err := authz.CheckTable(l.ctx, r.Name); err != nil { // the answer is the same as if the topic existed
 		return nil, err
 	}
 	if r.Name == r.Reader {
@@ -130,7 +127,7 @@ func (l *lookup) Resolve(r sqltable.Request) (*sqltable.Definition, error) {
 func (l *lookup) exactly(r sqltable.Request) (*sqltable.Definition, error) {
 	switch r.Kind {
 	case sqltable.Namespace:
-		return sqltable.OfNamespace(r.Name), cmp.Or(l.config.Allow(l.ctx, r.Name), checkName(r.Name))
+		return sqltable.OfNamespace(r.Name), cmp.Or(authz.CheckTable(l.ctx, r.Name), checkName(r.Name))
 	case "":
 		if d, err := l.declaration(r.Name); err != nil {
 			return nil, err
@@ -166,7 +163,7 @@ func (l *lookup) older(q *catalogue.Query, topic bus.Topic, r sqltable.Request) 
 		d, err = l.topic(topic, r)
 	}
 	if d == nil || err != nil || q.NameWarning(topic) == "" ||
-		cmp.Or(l.config.Allow(l.ctx, topic.Name), l.config.AllowQuery(l.ctx, q)) != nil {
+		cmp.Or(authz.CheckTable(l.ctx, topic.Name), authz.CheckQuery(l.ctx, q)) != nil {
 		return d, err
 	}
 	warned := *d
@@ -190,7 +187,7 @@ func (c *Catalog) TableKinds(ctx context.Context) map[string]sqltable.Kind {
 func (c *Catalog) KindsAndDeclarations(ctx context.Context) (map[string]sqltable.Kind, []*sqltable.Definition) {
 	kinds := map[string]sqltable.Kind{}
 	for _, t := range c.config.Topics.ListTopics() {
-		if t.Internal || c.config.Allow(ctx, t.Name) != nil {
+		if t.Internal || authz.CheckTable(ctx, t.Name) != nil {
 			continue
 		}
 		kinds[t.Name] = sqltable.Topic
@@ -203,7 +200,7 @@ func (c *Catalog) KindsAndDeclarations(ctx context.Context) (map[string]sqltable
 	for _, q := range queries {
 		switch topic, isTopic := c.config.Topics.Topic(q.Name); {
 		case isTopic && !q.WinsName(topic):
-		case c.config.AllowQuery(ctx, q) == nil:
+		case authz.CheckQuery(ctx, q) == nil:
 			kinds[q.Name] = sqltable.Query
 		default:
 			delete(kinds, q.Name)

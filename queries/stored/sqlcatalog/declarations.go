@@ -16,6 +16,7 @@ import (
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 
@@ -62,7 +63,7 @@ func (c *Catalog) declaration(name string) (*sqltable.Definition, error) {
 
 // allow returns an error unless the caller may read both the name of a declaration and its topic.
 func (c *Catalog) allow(ctx context.Context, d *sqltable.Definition) error {
-	return cmp.Or(c.config.Allow(ctx, d.Name), c.config.Allow(ctx, cmp.Or(d.Topic, d.Name)))
+	return cmp.Or(authz.CheckTable(ctx, d.Name), authz.CheckTable(ctx, cmp.Or(d.Topic, d.Name)))
 }
 
 // Declaration returns the declared table or view with a name, nil if there is none.
@@ -262,7 +263,7 @@ func takePartitions(d *sqltable.Definition) (int32, error) {
 // Undeclare removes a declaration, and the topic if that was created with it. unread returns an error if a topic must
 // not be deleted. Queries that name a view keep their copy of it.
 func (c *Catalog) Undeclare(ctx context.Context, name string, unread func(topic string) error) error {
-	if err := c.config.Allow(ctx, name); err != nil {
+	if err := authz.CheckTable(ctx, name); err != nil {
 		return err
 	}
 	// The topic goes first, so that the statement can be repeated after a failure.

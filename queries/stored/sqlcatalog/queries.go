@@ -8,12 +8,13 @@ import (
 	"leat/queries/output"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 
 // query returns the table with the results of a query; nil if that has just been deleted.
 func (l *lookup) query(q *catalogue.Query, r sqltable.Request) (*sqltable.Definition, error) {
-	if err := l.config.AllowQuery(l.ctx, q); err != nil {
+	if err := authz.CheckQuery(l.ctx, q); err != nil {
 		return nil, err
 	}
 	results, _ := l.config.Topics.Partition(output.Results.Topic(q.ID), 0) // a query that has not started has none

@@ -9,6 +9,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 
@@ -26,7 +27,7 @@ func IsBuiltIn(schema string) bool {
 func (c *Catalog) Schemas(ctx context.Context) (names []string, _ error) {
 	docs, err := c.config.Docs.Docs(bus.MetaShard, schemaPrefix)
 	for _, doc := range docs {
-		if name := strings.TrimPrefix(doc.Key, schemaPrefix); c.config.Allow(ctx, name+".") == nil {
+		if name := strings.TrimPrefix(doc.Key, schemaPrefix); authz.CheckTable(ctx, name+".") == nil {
 			names = append(names, name)
 		}
 	}
@@ -35,7 +36,7 @@ func (c *Catalog) Schemas(ctx context.Context) (names []string, _ error) {
 
 // CreateSchema stores the marker of a schema. The error has the state DuplicateSchema if there is one.
 func (c *Catalog) CreateSchema(ctx context.Context, name string) error {
-	if err := cmp.Or(checkName(name), c.config.Allow(ctx, name+".")); err != nil {
+	if err := cmp.Or(checkName(name), authz.CheckTable(ctx, name+".")); err != nil {
 		return err
 	}
 	if strings.Contains(name, ".") {
@@ -56,7 +57,7 @@ func (c *Catalog) CreateSchema(ctx context.Context, name string) error {
 
 // DropSchema removes the marker of a schema, if it has one.
 func (c *Catalog) DropSchema(ctx context.Context, name string) error {
-	if err := c.config.Allow(ctx, name+"."); err != nil {
+	if err := authz.CheckTable(ctx, name+"."); err != nil {
 		return err
 	}
 	return c.config.Queries.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {

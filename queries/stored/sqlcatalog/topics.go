@@ -9,12 +9,13 @@ import (
 	"leat/queries/plan/sample"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 
 // topic returns the table of a topic without a declaration.
 func (l *lookup) topic(t bus.Topic, r sqltable.Request) (*sqltable.Definition, error) {
-	if err := l.config.Allow(l.ctx, t.Name); err != nil {
+	if err := authz.CheckTable(l.ctx, t.Name); err != nil {
 		return nil, err
 	}
 	if t.Owned {

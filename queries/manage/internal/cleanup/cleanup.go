@@ -33,12 +33,12 @@ type TopicDeleter interface {
 // Cleaner deletes the logs and documents of query versions that were deleted, or discarded by a restart. It works only
 // in the shards that this node leads.
 type Cleaner struct {
-	Node       supervisor.Node
-	Topics     TopicDeleter
-	Docs       bus.ShardedDocs
-	Spaces     sink.Namespaces
-	Catalogue  *catalogue.Catalogue
-	ForgetView func(ctx context.Context, id string) bool // drops the view of a query version; see view.Views.Forget
+	Node      supervisor.Node
+	Topics    TopicDeleter
+	Docs      bus.ShardedDocs
+	Spaces    sink.Namespaces
+	Catalogue *catalogue.Catalogue
+	Views     *view.Views
 	// Logs is a lock that is held while logs are deleted. Retention takes the same lock (retention.Config.Logs).
 	Logs *semaphore.Weighted
 }
@@ -122,7 +122,7 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	if err != nil {
 		return err
 	}
-	cl.ForgetView(ctx, left.ID)
+	cl.Views.Forget(ctx, left.ID)
 	if !cl.Node.Leads(left.Shard) {
 		return nil
 	}

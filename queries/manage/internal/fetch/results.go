@@ -23,11 +23,8 @@ type Config struct {
 	Topics    bus.TopicReader
 	Docs      bus.Documents
 	Catalogue *catalogue.Catalogue
-	Runs      runner.Runs
-	// Status returns the status of a query version; see status.Reader.StatusOf.
-	Status func(q *catalogue.Query, withAges bool) (status.Status, error)
-	// Watch tells the job of query version v that a client is waiting for results.
-	Watch func(ctx context.Context, v *catalogue.Query)
+	Runner    *runner.Runner
+	Statuses  *status.Reader
 }
 
 // Fetcher reads the logs that queries write. It is safe for concurrent use.
@@ -46,7 +43,7 @@ func (f *Fetcher) Rows(
 	}
 	// Read the status before the rows. A checkpoint is committed atomically with its rows, so the rows read below are
 	// at least as recent as the status.
-	s, err := f.config.Status(q, false)
+	s, err := f.config.Statuses.StatusOf(q, false)
 	if err != nil {
 		return results.Rows{}, err
 	}
@@ -83,7 +80,7 @@ func (f *Fetcher) WaitResults(name string, offset log.Offset) (<-chan struct{}, 
 	if err != nil {
 		return nil, err
 	}
-	f.config.Watch(context.Background(), q) // Watch has its own timeout
+	f.config.Runner.Watch(context.Background(), q) // Watch has its own timeout
 	changed := f.config.Docs.DocsChanged(q.Shard)
 	parts, err := results.PartsOf(f.config.Docs, q, output.Results)
 	if err != nil {
@@ -100,7 +97,7 @@ func (f *Fetcher) WaitResults(name string, offset log.Offset) (<-chan struct{}, 
 			return retired, nil
 		}
 	}
-	r := f.config.Runs.Find(q.ID)
+	r := f.config.Runner.Find(q.ID)
 	p, err := f.config.Topics.Partition(output.Results.Topic(q.ID), 0)
 	if r == nil || err != nil || r.Context().Err() != nil || last.Topic != output.Results.Topic(q.ID) {
 		return changed, nil // the query has not started yet, or is paused

@@ -34,7 +34,7 @@ func TestOnlyBacklogsWaitForBuffers(t *testing.T) {
 		background.Go(func(ctx context.Context) { _ = m.Run(ctx) })
 		var stuck []*admission.Lease
 		for range 10 {
-			l := runner.NewJobLease(m.Runs())
+			l := runner.NewJobLease(m.Runner)
 			l.TryAcquire(admission.Long, node.Total())
 			stuck = append(stuck, l)
 			time.Sleep(time.Minute)
@@ -44,7 +44,7 @@ func TestOnlyBacklogsWaitForBuffers(t *testing.T) {
 			`{"name":"b","source":{"query":"a"},"select":{"k":"k"}}`,
 			`{"name":"c","source":{"query":"b"},"select":{"k":"k"},"sink":{"topic":"out"}}`,
 		} {
-			if _, _, _, err := m.Create(t.Context(), []byte(spec)); err != nil {
+			if _, _, _, err := m.Changes.Create(t.Context(), []byte(spec)); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
@@ -61,7 +61,7 @@ func TestOnlyBacklogsWaitForBuffers(t *testing.T) {
 		querytest.Append(t, b, 0, slices.Repeat([]string{fmt.Sprintf(`{"k":"%01000d"}`, 0)}, backlog)...)
 		time.Sleep(time.Minute)
 		wantRecords("a backlog", few)
-		if s, err := m.Get(t.Context(), "a"); !strings.Contains(fmt.Sprintf("%+v", s), "waiting for memory") {
+		if s, err := m.Status.Get(t.Context(), "a"); !strings.Contains(fmt.Sprintf("%+v", s), "waiting for memory") {
 			t.Errorf("the status does not say why the query waits: %+v, %v", s, err)
 		}
 		for _, l := range stuck {

@@ -176,7 +176,7 @@ func (u *Runner) awaitMirrors(r *Run, p *plan.Plan) error {
 			continue
 		}
 		r.monitor.AwaitsMirror(topic)
-		err := u.config.AwaitSource(r.Context(), topic.Source(), []bus.Topic{topic})
+		err := u.config.MirrorSources.Await(r.Context(), topic.Source(), []bus.Topic{topic})
 		if why, ok := errors.AsType[source.NotCurrentError](err); ok {
 			return fault.New(fault.Unavailable, "not_ready", "the query waits for the end of topic %q in Kafka, but %s",
 				topic.Name, why)

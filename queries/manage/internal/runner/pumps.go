@@ -57,7 +57,7 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	config := sink.Config{
 		ID: v.ID, Shard: v.Shard, Sink: to, End: end, Logs: u.topics, Docs: u.docs,
 		DeadLetters: r.query.ID, RunShard: r.query.Shard, FirstName: v.FirstName,
-		Spaces: u.config.Spaces, Driver: u.config.Driver(&to.Target), Name: v.Name,
+		Spaces: u.config.Spaces, Driver: u.Driver(&to.Target), Name: v.Name,
 		Patience: &sink.Patience{}, Clock: u.node.Clock,
 		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, Keys06: v.Semantics().Records06,
 		Query: sinkQuery{u, s}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,

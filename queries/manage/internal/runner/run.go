@@ -129,13 +129,6 @@ func (r *Run) Notify(offset log.Offset, appendSignal <-chan struct{}) <-chan str
 	return ch
 }
 
-// Runs is a read-only view of the runs on this node.
-type Runs interface {
-	// Find returns the run of the version with the given ID, or nil if that version does not run on this node.
-	Find(id string) *Run
-	Len() int
-}
-
 // Monitor returns the monitor of the run's job and sinks.
 func (r *Run) Monitor() *monitor.Monitor { return r.monitor }
 

@@ -23,8 +23,10 @@ import (
 	"leat/queries/node/supervisor"
 	"leat/queries/node/turns"
 	"leat/queries/plan"
+	"leat/queries/results/view"
 	"leat/queries/results/writers"
 	"leat/queries/sink"
+	"leat/queries/sink/topic"
 	"leat/queries/source/mirrors"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
@@ -34,43 +36,39 @@ import (
 
 // Config configures a Runner. The fields of the first group are explained in manage.ManagerConfig.
 type Config struct {
-	Node       supervisor.Node
-	Topics     bus.Topics
-	Docs       bus.Documents
-	Catalogue  *catalogue.Catalogue
-	Spaces     sink.Namespaces
-	Nodes      Nodes
-	Owner      string
-	Results    bus.Retention
-	Options    engine.Options
-	Crashes    CrashLog
-	Memory     *memory.Budget
-	StateBytes int64
-	CommitRate int
-	HoldCopy   func(id string) engine.Copy
+	Node          supervisor.Node
+	Topics        bus.Topics
+	Docs          bus.Documents
+	Catalogue     *catalogue.Catalogue
+	Spaces        sink.Namespaces
+	Values        engine.Namespaces
+	Sinks         topic.Producer
+	SinkKinds     sink.Kinds
+	Formats       plan.Formats
+	MirrorSources mirrors.Sources
+	NodeName      string
+	Nodes         Nodes
+	Owner         string
+	Results       bus.Retention
+	Options       engine.Options
+	Crashes       CrashLog
+	Memory        *memory.Budget
+	StateBytes    int64
+	CommitRate    int
+	HoldCopy      func(id string) engine.Copy
 
 	Budget  *statebudget.Budget // limits the state of all jobs together; nil for no limit
 	Writers *writers.Index
 	Moments *moments.Finder
 	Mirrors *mirrors.Reader // nil if there are no Kafka sources
-	// AwaitSource waits until the given topics of the named source have caught up with the external system; see
-	// source.Manager.Await. It is called only for mirrors.
-	AwaitSource func(ctx context.Context, name string, topics []bus.Topic) error
-	// Values returns the key-value namespaces for lookups, or nil if there are none. Reads from them are canceled when
-	// ctx ends.
-	Values func(ctx context.Context) engine.Values
-	// Driver returns the sink driver that writes to the given target.
-	Driver func(target *sink.Target) sink.Driver
+	Views   *view.Views
 	// Sample runs a spec as a preview, without creating a query, and returns the resulting rows.
 	Sample func(ctx context.Context, spec []byte) ([]json.RawMessage, error)
-	// ViewGrows reports whether the view of a query version is large and has many long-inactive keys.
-	ViewGrows func(id string) bool
 }
 
 // Runner runs queries on this node. Each query has a job, and a pump for each sink, which copies rows to the sink's
 // target. Only the Runner starts and stops runs; others may look one up with Find.
 type Runner struct {
-	*waker
 	config    Config
 	node      supervisor.Node
 	topics    bus.Topics
@@ -78,6 +76,7 @@ type Runner struct {
 	catalogue *catalogue.Catalogue
 
 	buffers buffers
+	watched watched
 	turns   *turns.Allowance
 	guard   *crashGuard
 	runs    *supervisor.Supervisor[*Run]
@@ -88,12 +87,11 @@ type Runner struct {
 
 // New returns a Runner. Nothing runs before Run is called.
 func New(c Config) *Runner {
-	runs := supervisor.New[*Run](c.Node)
 	return &Runner{
-		waker:  &waker{findRun: runs.Find, nodes: c.Nodes, clock: c.Node.Clock, catalogue: c.Catalogue},
 		config: c, node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue,
 		buffers: newBuffers(&c), turns: turns.NewAllowance(c.CommitRate), guard: newCrashGuard(&c),
-		runs: runs, saves: supervisor.New[struct{}](c.Node), tablesChanged: make(chan struct{}, 1),
+		runs: supervisor.New[*Run](c.Node), saves: supervisor.New[struct{}](c.Node),
+		tablesChanged: make(chan struct{}, 1),
 	}
 }
 
@@ -107,11 +105,19 @@ func (u *Runner) Run(ctx context.Context, reconcile func(context.Context) error)
 	u.runs.Run(ctx, u.catalogue.Changed, "queries: the catalogue could not be followed", reconcile)
 }
 
-// Find implements Runs.
+// Find returns the run of the version with the given ID, or nil if that version does not run on this node.
 func (u *Runner) Find(id string) *Run { return u.runs.Find(id) }
 
-// Len implements Runs.
+// Len returns the number of runs on this node.
 func (u *Runner) Len() int { return u.runs.Len() }
+
+// Driver returns the sink driver that writes to the given target.
+func (u *Runner) Driver(to *sink.Target) sink.Driver {
+	if to.Kind == topic.Kind.Selector() {
+		return topic.Driver{Topics: u.config.Sinks, Formats: u.config.Formats}
+	}
+	return u.config.SinkKinds.Driver(to)
+}
 
 // TablesChanged returns a channel that receives a value when a job has found that its source tables have changed.
 func (u *Runner) TablesChanged() <-chan struct{} { return u.tablesChanged }
@@ -280,7 +286,7 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 	}
 	r.monitor.WatchRecords(u.topics, p)
 	config := u.jobConfig(r.query, p, attempt)
-	config.Topics, config.Writers, config.Values = topics, writers, u.config.Values(r.Context())
+	config.Topics, config.Writers, config.Values = topics, writers, engine.BindValues(r.Context(), u.config.Values)
 	config.Turns = r.ticket
 	config.SkipDeleted = failed.Deleted && failed.Resumes < r.query.Resumes
 	config.Report, config.Read, config.Yields = u.reporter(r), r.read, func() bool { return !r.current.Load() }

@@ -1,13 +1,8 @@
 package runner
 
 import (
-	"context"
-
-	"leat/dataflow"
-	"leat/log"
 	"leat/queries/engine"
 	"leat/queries/output"
-	"leat/queries/plan"
 	"leat/queries/results/sweep"
 	"leat/queries/sink"
 	"leat/queries/stored/catalogue"
@@ -23,10 +18,7 @@ func (u *Runner) addSweep(config *sink.Config, r *Run, v *catalogue.Query) {
 	if v.Role == catalogue.Current {
 		config.Sweeper = &sweep.Sweeper{
 			Node: u.node, Catalogue: u.catalogue, Topics: u.topics, Docs: u.docs, Query: r.query,
-			Settled: r.monitor.Settled, Mirrors: u.config.Mirrors,
-			HighestBefore: func(ctx context.Context, p *plan.Plan, partition int32, from log.Offset) (dataflow.Time, error) {
-				return engine.HighestBefore(ctx, u.topics, u.config.Values(r.Context()), p, partition, from)
-			},
+			Monitor: r.monitor, Mirrors: u.config.Mirrors, Values: engine.BindValues(r.Context(), u.config.Values),
 		}
 	}
 }

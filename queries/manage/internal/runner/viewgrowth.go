@@ -14,7 +14,7 @@ const growingView = "the view keeps the last row of every key for ever"
 
 // viewWarning returns a warning if the view of q keeps growing and no retention bounds it. Otherwise it returns "".
 func (u *Runner) viewWarning(q *catalogue.Query) string {
-	if q.Parsed == nil || !u.config.ViewGrows(q.ID) {
+	if q.Parsed == nil || !u.config.Views.Grows(q.ID) {
 		return ""
 	}
 	if keep := retention.Policy(q, u.config.Results); q.Parsed.DropLatest != nil && (keep.TTLMs > 0 || keep.MaxBytes > 0) {

@@ -19,20 +19,9 @@ const (
 	wakeTimeout = 5 * time.Millisecond
 )
 
-// Nodes are the other nodes of a cluster.
-type Nodes interface {
-	// WakeJobAt calls WakeJob on the leader of shard, if that is another node and can be reached.
-	WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration)
-}
-
-// waker tells the job of a query, on whichever node it runs, that a client is waiting for its results. That gives the
-// job priority in its node's rate limiter for epoch commits; see package turns. It is safe for concurrent use.
-type waker struct {
-	findRun   func(id string) *Run // returns nil if the version does not run on this node
-	nodes     Nodes                // nil if there are no other nodes
-	clock     interface{ Now() time.Time }
-	catalogue *catalogue.Catalogue
-
+// watched is the state of Watch. Wake and Watch tell the job of a query, on whichever node it runs, that a client is
+// waiting for its results. That gives the job priority in its node's rate limiter for epoch commits; see package turns.
+type watched struct {
 	mu sync.Mutex
 	// notified is the set of version IDs whose jobs Watch has notified since notifiedSince.
 	notified      map[string]bool
@@ -42,12 +31,12 @@ type waker struct {
 // WakeJob notifies the job of the version with the given ID, and reports whether that job runs on this node. If watch
 // is positive, the job's epoch commits get priority for that long. Otherwise the job is woken once, to process its
 // pending records. Other nodes call this method.
-func (w *waker) WakeJob(id string, watch time.Duration) (found bool) {
-	r := w.findRun(id)
+func (u *Runner) WakeJob(id string, watch time.Duration) (found bool) {
+	r := u.Find(id)
 	switch {
 	case r == nil:
 	case watch > 0:
-		r.ticket.Watch(w.clock.Now(), watch)
+		r.ticket.Watch(u.node.Clock.Now(), watch)
 	default:
 		r.ticket.Wake()
 	}
@@ -55,38 +44,38 @@ func (w *waker) WakeJob(id string, watch time.Duration) (found bool) {
 }
 
 // Wake makes the job of a version process and commit its pending records.
-func (w *waker) Wake(ctx context.Context, id string, shard uint64) { w.notifyJob(ctx, id, shard, 0) }
+func (u *Runner) Wake(ctx context.Context, id string, shard uint64) { u.notifyJob(ctx, id, shard, 0) }
 
-func (w *waker) notifyJob(ctx context.Context, id string, shard uint64, watch time.Duration) {
-	if w.WakeJob(id, watch) || w.nodes == nil {
+func (u *Runner) notifyJob(ctx context.Context, id string, shard uint64, watch time.Duration) {
+	if u.WakeJob(id, watch) || u.config.Nodes == nil {
 		return
 	}
 	ctx, stop := context.WithTimeout(ctx, wakeTimeout)
 	defer stop()
-	w.nodes.WakeJobAt(ctx, shard, id, watch)
+	u.config.Nodes.WakeJobAt(ctx, shard, id, watch)
 }
 
 // Watch tells the job of version v, and the jobs of all its upstream queries, that a client is waiting for results.
-func (w *waker) Watch(ctx context.Context, v *catalogue.Query) {
-	if !w.needsRenewal(v.ID) {
+func (u *Runner) Watch(ctx context.Context, v *catalogue.Query) {
+	if !u.needsRenewal(v.ID) {
 		return
 	}
-	w.notifyJob(ctx, v.ID, v.Shard, watchDuration)
+	u.notifyJob(ctx, v.ID, v.Shard, watchDuration)
 	for i := range v.Reads {
-		if writer, err := w.catalogue.Find(v.Reads[i].Name); err == nil {
-			w.Watch(ctx, writer)
+		if writer, err := u.catalogue.Find(v.Reads[i].Name); err == nil {
+			u.Watch(ctx, writer)
 		}
 	}
 }
 
 // needsRenewal reports whether the job with the given ID has to be notified again, and marks it as notified.
-func (w *waker) needsRenewal(id string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if now := w.clock.Now(); w.notified == nil || now.Sub(w.notifiedSince) >= watchRenewInterval {
-		w.notified, w.notifiedSince = map[string]bool{}, now
+func (u *Runner) needsRenewal(id string) bool {
+	u.watched.mu.Lock()
+	defer u.watched.mu.Unlock()
+	if now := u.node.Clock.Now(); u.watched.notified == nil || now.Sub(u.watched.notifiedSince) >= watchRenewInterval {
+		u.watched.notified, u.watched.notifiedSince = map[string]bool{}, now
 	}
-	due := !w.notified[id]
-	w.notified[id] = true
+	due := !u.watched.notified[id]
+	u.watched.notified[id] = true
 	return due
 }
