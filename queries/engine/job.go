@@ -11,7 +11,6 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/eventtime"
-	"leat/queries/engine/feeds"
 	"leat/queries/engine/internal/cuts"
 	"leat/queries/engine/internal/epochoutput"
 	"leat/queries/engine/internal/epochstore"
@@ -36,7 +35,7 @@ type Config struct {
 	Docs   bus.Documents
 	Values Values // namespaces for lookups; nil for a plan without lookups
 	// Writers finds the queries whose sinks write the source topics; nil = there are none.
-	Writers eventtime.Writers
+	Writers Writers
 	// Mirrors tells how far the topics copied from Kafka are known to be up to date. It may be nil.
 	Mirrors *mirrors.Reader
 	// Moments finds the cuts of the inputs. If it is nil or does not support moments, only the tables of database
@@ -56,7 +55,7 @@ type Config struct {
 	// Options may be zero.
 	Options Options
 	Budget  *statebudget.Budget // memory limit for state, shared with other jobs; nil = none
-	Feeds   *feeds.Cache        // decoded records that jobs share; nil = none
+	Feeds   *Feeds              // decoded records that jobs share; nil = none
 	// Admission limits the memory for buffers, shared with other jobs; nil = no limit. It must be nil if ReadOnce is set.
 	Admission *admission.Controller
 	// Turns limits how often the job commits once it has caught up. If it is nil, the job commits whenever records
@@ -91,7 +90,7 @@ type Job struct {
 	plan      *plan.Plan
 	numbers   []int // operator numbers in the state log, see Config.StateNumbers
 	clock     bus.Clock
-	feeds     *feeds.Cache
+	feeds     *Feeds
 	admission *admission.Controller
 	options   Options
 	transient bool

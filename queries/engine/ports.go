@@ -14,6 +14,10 @@ package engine
 import (
 	"context"
 
+	"leat/internal/memory"
+	"leat/log/bus"
+	"leat/queries/engine/eventtime"
+	"leat/queries/engine/feeds"
 	"leat/queries/engine/internal/state"
 	"leat/queries/plan"
 )
@@ -28,3 +32,18 @@ type Values interface {
 
 // Copy is the local, on-disk copy of a query's keyed log, from which a job reads the state that it has evicted.
 type Copy = state.Copy
+
+// Writers finds the upstream queries that write a job's input topics.
+type Writers = eventtime.Writers
+
+// Writer is an upstream query whose sink writes one of a job's input topics.
+type Writer = eventtime.Writer
+
+// Feeds has the decoded records that the jobs of a node share. It is safe for concurrent use.
+type Feeds = feeds.Cache
+
+// NewFeeds returns Feeds that keep unused records up to maxBytes, or less if pool is short of memory. pool and clock
+// may be nil.
+func NewFeeds(maxBytes int64, pool *memory.Pool, clock bus.Clock) *Feeds {
+	return feeds.New(maxBytes, pool, clock)
+}

@@ -19,7 +19,6 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
-	"leat/queries/engine/feeds"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/stored/checkpoint"
@@ -69,7 +68,7 @@ type sharing struct {
 	plan    *plan.Plan
 	held    *fakebus.Values
 	options engine.Options
-	feeds   *feeds.Cache
+	feeds   *engine.Feeds
 	jobs    int
 	err     error // that ended the query
 
@@ -143,7 +142,7 @@ func newSharedTopic(ctx context.Context, seed uint64) (*sharedTopic, error) {
 		return nil, err
 	}
 	names, register := s.names()
-	cache := feeds.New(pick[int64](g, 0, 5000, 1<<20), nil, nil)
+	cache := engine.NewFeeds(pick[int64](g, 0, 5000, 1<<20), nil, nil)
 	for i := range 2 + g.IntN(6) {
 		q := s.newQuery(g, i)
 		q.feeds = cache

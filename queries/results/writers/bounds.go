@@ -22,7 +22,7 @@ const (
 	lastRecordBytes = 64 << 10
 )
 
-// writer implements Writer.
+// writer implements engine.Writer.
 type writer struct {
 	catalogue.Sink
 	index *Index
@@ -33,15 +33,15 @@ type writer struct {
 	buf   []byte
 }
 
-// Unordered implements Writer.
+// Unordered implements engine.Writer.
 func (w *writer) Unordered() bool { return w.order.Unordered || w.relay.unordered() }
 
-// Computed implements Writer.
+// Computed implements engine.Writer.
 func (w *writer) Computed(ctx context.Context) (log.Offset, error) {
 	return w.index.computedRows(ctx, w.Sink)
 }
 
-// Written implements Writer.
+// Written implements engine.Writer.
 func (w *writer) Written(ctx context.Context, rows log.Offset) (bool, error) {
 	p, err := w.progress()
 	if err != nil || p.Done < rows {
@@ -63,7 +63,7 @@ func (w *writer) progress() (p sink.Progress, err error) {
 	return p, err
 }
 
-// Earliest implements Writer.
+// Earliest implements engine.Writer.
 func (w *writer) Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error) {
 	saved, version, err := checkpoint.Load(w.index.docs, w.Version.Shard, w.Version.ID)
 	if err != nil || version == 0 {
@@ -170,7 +170,7 @@ func (w *writer) recordsBefore(p int32, end log.Offset) (values [][]byte) {
 }
 
 // relay passes the bounds of an earlier query through a writer without state, which reads the topic of that query and
-// has no idle markers of its own. It takes the same three steps as a reader of that topic, see eventtime.Writers. Each
+// has no idle markers of its own. It takes the same three steps as a reader of that topic, see engine.Writers. Each
 // step may have to wait for a later call. The zero relay has no earlier query, and knows no bounds.
 type relay struct {
 	writer *writer // the earlier query

@@ -1,5 +1,5 @@
 // Package writers tells a query how far event time has advanced in the query that writes its source topic. With that,
-// a partition without new records does not hold back the watermark. See eventtime.Writers. It also opens the results
+// a partition without new records does not hold back the watermark. See engine.Writers. It also opens the results
 // of the queries that a query reads directly.
 package writers
 
@@ -7,12 +7,12 @@ import (
 	"context"
 	"time"
 
-	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/internal/iolock"
 	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/results"
@@ -149,15 +149,7 @@ func (x *Index) Passes(ctx context.Context, topic string, p int32) bool {
 	return false
 }
 
-// Writer is a query that writes a source of a job. It has the methods of eventtime.Writer, which explains them.
-type Writer interface {
-	Unordered() bool
-	Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error)
-	Computed(ctx context.Context) (log.Offset, error)
-	Written(ctx context.Context, rows log.Offset) (bool, error)
-}
-
-// OfJob finds the writers of the sources of one job, see eventtime.Writers.
+// OfJob finds the writers of the sources of one job, see engine.Writers.
 type OfJob struct {
 	index   *Index
 	reader  *plan.Plan
@@ -167,7 +159,7 @@ type OfJob struct {
 
 // Writer returns the only writer of a source; nil if there is none. The result is the same value as long as the writer
 // is not changed.
-func (j *OfJob) Writer(ctx context.Context, source int) (Writer, error) {
+func (j *OfJob) Writer(ctx context.Context, source int) (engine.Writer, error) {
 	if l := j.results.find(j.reader.Sources[source].Topic); l != nil {
 		return l, nil
 	}

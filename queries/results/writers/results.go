@@ -18,7 +18,7 @@ import (
 	"leat/queries/stored/checkpoint"
 )
 
-// resultLog is the result log of a query, as one job of another query reads it. It implements Writer.
+// resultLog is the result log of a query, as one job of another query reads it. It implements engine.Writer.
 //
 // If the rows are a table, the log begins with those that the view has kept of trimmed results. They have the offsets
 // just before the first result. They stay as they are while the reader needs them, because the results are not trimmed
@@ -76,10 +76,10 @@ func (l *resultLog) readCopy(from log.Offset, maxBytes int, buf []byte) (log.Fra
 	return log.MemoryFrames(buf, from, 0, rows), nil
 }
 
-// Unordered implements Writer. The rows carry their watermarks, so they need no guide.
+// Unordered implements engine.Writer. The rows carry their watermarks, so they need no guide.
 func (l *resultLog) Unordered() bool { return false }
 
-// Earliest implements Writer. It also seals the log if the writer has completed.
+// Earliest implements engine.Writer. It also seals the log if the writer has completed.
 func (l *resultLog) Earliest(ctx context.Context, _ int, _ dataflow.Time) ([]dataflow.Time, error) {
 	q, err := l.query()
 	if err != nil {
@@ -100,10 +100,10 @@ func (l *resultLog) Earliest(ctx context.Context, _ int, _ dataflow.Time) ([]dat
 	return []dataflow.Time{f.Watermark}, nil
 }
 
-// Computed implements Writer. The rows are in the log as soon as they are computed.
+// Computed implements engine.Writer. The rows are in the log as soon as they are computed.
 func (l *resultLog) Computed(context.Context) (log.Offset, error) { return 0, nil }
 
-// Written implements Writer.
+// Written implements engine.Writer.
 func (l *resultLog) Written(ctx context.Context, _ log.Offset) (bool, error) {
 	q, err := l.query()
 	if err == nil {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"leat/internal/memory"
-	"leat/queries/engine/feeds"
+	"leat/queries/engine"
 	"leat/queries/node/admission"
 )
 
@@ -22,7 +22,7 @@ const (
 type buffers struct {
 	pool        *memory.Pool
 	jobs, sinks *admission.Controller
-	feeds       *feeds.Cache
+	feeds       *engine.Feeds
 }
 
 // newBuffers divides the buffer pool of c.Memory. It also caps the buffers according to c.StateBytes, because a node
@@ -33,6 +33,6 @@ func newBuffers(c *Config) buffers {
 		pool:  pool,
 		jobs:  admission.NewController(pool, jobShare, limit, c.Node.Clock),
 		sinks: admission.NewController(pool, sinkShare, limit/2, c.Node.Clock),
-		feeds: feeds.New(min(limit/8, maxFeedBytes), pool, c.Node.Clock),
+		feeds: engine.NewFeeds(min(limit/8, maxFeedBytes), pool, c.Node.Clock),
 	}
 }

@@ -8,9 +8,8 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/eventtime"
+	"leat/queries/engine"
 	"leat/queries/plan"
-	"leat/queries/results/writers"
 	"leat/queries/source"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
@@ -122,7 +121,7 @@ func errOutdated(writer string) error {
 // In two cases openSources also waits until the upstream queries have caught up:
 //   - The query reads tables, and must not emit results for a partly loaded table.
 //   - A rebuild is starting. The new version must have all rows before it replaces the current one.
-func (u *Runner) openSources(r *Run, p *plan.Plan, firstStart bool) (bus.Topics, eventtime.Writers, error) {
+func (u *Runner) openSources(r *Run, p *plan.Plan, firstStart bool) (bus.Topics, engine.Writers, error) {
 	ctx := r.Context()
 	if p.Tables || firstStart && r.query.Role == catalogue.Building {
 		if err := u.awaitCaughtUp(ctx, r, r.query, map[string]bool{}); err != nil {
@@ -136,15 +135,7 @@ func (u *Runner) openSources(r *Run, p *plan.Plan, firstStart bool) (bus.Topics,
 	if err != nil {
 		return nil, nil, err
 	}
-	return topics, jobWriters{found}, nil
-}
-
-// jobWriters implements eventtime.Writers.
-type jobWriters struct{ *writers.OfJob }
-
-// Writer implements eventtime.Writers.
-func (w jobWriters) Writer(ctx context.Context, source int) (eventtime.Writer, error) {
-	return w.OfJob.Writer(ctx, source)
+	return topics, found, nil
 }
 
 // ignoreIfOutdated returns the job's error err, unless the job is obsolete: its query has been deleted, or an upstream
