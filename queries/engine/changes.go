@@ -6,9 +6,9 @@ import (
 
 	"leat/dataflow"
 	"leat/log/bus"
-	"leat/queries/engine/eventtime"
 	"leat/queries/engine/internal/cuts"
 	"leat/queries/engine/internal/epochoutput"
+	"leat/queries/engine/internal/eventtime"
 	"leat/queries/plan"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/eventtime"
 	"leat/queries/engine/internal/epochoutput"
 	"leat/queries/engine/internal/epochstore"
+	"leat/queries/engine/internal/eventtime"
 	"leat/queries/engine/internal/input"
 	"leat/queries/engine/internal/schemawatch"
 	"leat/queries/engine/internal/state"

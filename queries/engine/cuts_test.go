@@ -13,7 +13,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/feeds"
+	"leat/queries/engine/internal/feeds"
 	"leat/queries/engine/internal/input"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"

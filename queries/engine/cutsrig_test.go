@@ -18,7 +18,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/feeds"
+	"leat/queries/engine/internal/feeds"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"

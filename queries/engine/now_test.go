@@ -12,7 +12,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/engine/eventtime"
+	"leat/queries/engine/internal/eventtime"
 	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"

@@ -16,8 +16,8 @@ import (
 
 	"leat/internal/memory"
 	"leat/log/bus"
-	"leat/queries/engine/eventtime"
-	"leat/queries/engine/feeds"
+	"leat/queries/engine/internal/eventtime"
+	"leat/queries/engine/internal/feeds"
 	"leat/queries/engine/internal/state"
 	"leat/queries/plan"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"leat/queries/engine/eventtime"
 	"leat/queries/engine/internal/epochoutput"
 	"leat/queries/engine/internal/epochstore"
+	"leat/queries/engine/internal/eventtime"
 	"leat/queries/engine/internal/state"
 )
 

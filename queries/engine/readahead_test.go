@@ -8,7 +8,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries/engine/feeds"
+	"leat/queries/engine/internal/feeds"
 	"leat/queries/engine/internal/input"
 	"leat/queries/node/statebudget"
 	"leat/queries/querytest"

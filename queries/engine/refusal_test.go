@@ -19,7 +19,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/eventtime"
+	"leat/queries/engine/internal/eventtime"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"

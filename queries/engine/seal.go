@@ -5,10 +5,10 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/queries/engine/eventtime"
 	"leat/queries/engine/internal/cuts"
 	"leat/queries/engine/internal/epochoutput"
 	"leat/queries/engine/internal/epochstore"
+	"leat/queries/engine/internal/eventtime"
 	"leat/queries/engine/internal/state"
 	"leat/queries/stored/checkpoint"
 )

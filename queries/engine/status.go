@@ -6,9 +6,9 @@ import (
 
 	"leat/dataflow"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/eventtime"
 	"leat/queries/engine/internal/epochoutput"
 	"leat/queries/engine/internal/epochstore"
+	"leat/queries/engine/internal/eventtime"
 	"leat/queries/engine/internal/input"
 	"leat/queries/stored/checkpoint"
 )

@@ -5,8 +5,8 @@ import (
 	"context"
 	"math/rand/v2"
 
-	"leat/queries/engine/eventtime"
 	"leat/queries/engine/internal/epochstore"
+	"leat/queries/engine/internal/eventtime"
 	"leat/queries/engine/internal/input"
 	"leat/queries/engine/internal/state"
 	"leat/queries/node/statebudget"

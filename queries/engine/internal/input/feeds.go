@@ -7,7 +7,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/feeds"
+	"leat/queries/engine/internal/feeds"
 	"leat/queries/stored/checkpoint"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"leat/operators"
-	"leat/queries/engine/feeds"
+	"leat/queries/engine/internal/feeds"
 	"leat/queries/querytest"
 )
 

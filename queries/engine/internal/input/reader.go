@@ -10,7 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/feeds"
+	"leat/queries/engine/internal/feeds"
 	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
 )
