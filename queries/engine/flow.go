@@ -11,7 +11,6 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/operators/aggregates"
 	"leat/queries/engine/internal/epochoutput"
 	"leat/queries/engine/internal/feeds"
 	"leat/queries/engine/internal/input"
@@ -40,43 +39,29 @@ type flow struct {
 	graph    *dataflow.Graph // built.Graph
 	crew     *crew.Crew
 	sources  *input.Sources
-	lanes    []*lane                // the source partitions, indexed like sources.Readers
-	decoders []codecs.FramedDecoder // by reader; nil unless the decoder must be prepared for each batch
-	origins  map[string]plan.Origin // the stage of each plan step, by step ID
-	gathers  int                    // the aggregation node that receives changes during catch-up, or 0
-	eager    []int                  // graph nodes that emit their changes at once, without buffering
-	sessions plan.Sessions          // the operator with sessions or "ttl"; nil unless a sink writes a topic
-	branches bool                   // several stages of the plan read the same rows
-	stateful bool                   // an operator keeps state
-
-	spilledValues []*aggregates.SpilledValues // the aggregate values that can spill, one entry per operator
-}
-
-// backgroundWork is what the workers do while the operators have no task for them, see crew.Config.
-type backgroundWork interface {
-	work() bool
-	fillLevel() float64
+	lanes    []*lane // the source partitions, indexed like sources.Readers
+	gathers  int     // the aggregation node that receives changes during catch-up, or 0
+	branches bool    // several stages of the plan read the same rows
+	stateful bool    // an operator keeps state
 }
 
 // setOperators installs newly built operators and creates the worker pool that runs them. The operators stop when ctx
-// ends.
-func (f *flow) setOperators(ctx context.Context, built *plan.Pipeline, background backgroundWork) {
+// ends. The pool knows nothing of partitions, so it calls back to read ahead while the operators have no task for it.
+func (f *flow) setOperators(ctx context.Context, built *plan.Pipeline, ahead *readAhead) {
 	f.crew = crew.New(crew.Config{
 		Size: f.options.Workers, MinRows: f.options.SharedRows, Logger: f.options.Logger,
-		Background: background.work, FillLevel: background.fillLevel,
+		Background: ahead.work, FillLevel: ahead.fillLevel,
 	})
 	built.Graph.Divide(f.crew, dataflow.NewLocalExchange(f.crew))
 	built.Graph.StopAt(ctx.Done())
 	built.Graph.ChargeTo(f.account)
-	f.built, f.graph, f.decoders = built, built.Graph, built.Decoders
-	f.stateful, f.origins, f.branches = f.graph.Stateful(), built.Origins, f.plan.Branches()
-	f.gathers, f.eager, f.sessions = built.Gathers, built.Eager, built.Sessions
-	f.spilledValues = built.SpilledValues
+	f.built, f.graph, f.gathers = built, built.Graph, built.Gathers
+	f.stateful, f.branches = f.graph.Stateful(), f.plan.Branches()
 }
 
 // takeRescanned reports whether, since the last call, emitting changes required reading all spilled values of a group.
 func (f *flow) takeRescanned() (rescanned bool) {
-	for _, v := range f.spilledValues {
+	for _, v := range f.built.SpilledValues {
 		rescanned = v.TakeRescanned() || rescanned
 	}
 	return rescanned
@@ -111,12 +96,8 @@ func (f *flow) hasBacklog() bool {
 // hasUnstableDeadLetters reports whether a record might be a dead letter in one run and not in another, because its
 // schema is registered in between or because the limits of unnest depend on the batch.
 func (f *flow) hasUnstableDeadLetters() bool {
-	for _, d := range f.decoders {
-		if d != nil {
-			return true
-		}
-	}
-	return f.plan.Unnests
+	hasSchemas := func(d codecs.FramedDecoder) bool { return d != nil }
+	return f.plan.Unnests || slices.ContainsFunc(f.built.Decoders, hasSchemas)
 }
 
 // passEarly pushes the operators' pending changes as far down the graph as possible without writing any results.
@@ -129,8 +110,8 @@ func (f *flow) passEarly(sink dataflow.Sink) (done, moved bool, err error) {
 
 func (f *flow) newOutputBuffer(of *dataflow.Graph) epochoutput.Buffer {
 	return epochoutput.NewBuffer(epochoutput.BufferConfig{
-		Plan: f.plan, Origins: f.origins, Readers: f.sources.Readers, Clock: f.clock, FullBytes: f.options.EpochBytes,
-		Branches: f.branches,
+		Plan: f.plan, Origins: f.built.Origins, Readers: f.sources.Readers, Clock: f.clock,
+		FullBytes: f.options.EpochBytes, Branches: f.branches,
 	}, of)
 }
 

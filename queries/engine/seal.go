@@ -75,8 +75,8 @@ func (s *sealer) nextCheckpoint() (checkpoint.Checkpoint, error) {
 		next.Advanced = new(int64(s.progress.advanced))
 	}
 	next.OldestSession = nil
-	if s.flow.sessions != nil {
-		if t := s.flow.sessions.OldestStart(); t != dataflow.MaxTime {
+	if sessions := s.flow.built.Sessions; sessions != nil {
+		if t := sessions.OldestStart(); t != dataflow.MaxTime {
 			next.OldestSession = new(int64(t))
 		}
 	}

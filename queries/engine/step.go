@@ -47,11 +47,11 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 
 // passEager makes the operators that read streams as tables emit their changes now, unless the next flush will do so.
 func (j *Job) passEager(ctx context.Context) error {
-	if j.flow.eager == nil || j.changes.due() {
+	if j.flow.built.Eager == nil || j.changes.due() {
 		return nil
 	}
 	return j.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
-		return j.flow.graph.Relieve(sink, j.flow.eager...)
+		return j.flow.graph.Relieve(sink, j.flow.built.Eager...)
 	})
 }
 
@@ -79,8 +79,8 @@ func (j *Job) flush(ctx context.Context) error {
 		began := j.clock.Now()
 		err := j.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			if !j.plan.Tables {
-				// Skip rows that fail in a later operator. They become dead letters when their window closes, if they still fail
-				// then.
+				// Skip rows that fail in a later operator. They become dead letters when their window closes, if they
+				// still fail then.
 				sink = withoutDead{sink}
 			}
 			return j.flow.graph.Changes(sink)

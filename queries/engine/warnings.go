@@ -73,7 +73,7 @@ func (w *warnings) lasting(last *checkpoint.Checkpoint, ofOperators []string) sp
 	for _, text := range slices.Concat(w.flow.plan.Notices, w.notices, ofOperators) {
 		add(text)
 	}
-	for i, d := range w.flow.decoders {
+	for i, d := range w.flow.built.Decoders {
 		if d == nil {
 			continue
 		}

@@ -151,7 +151,7 @@ func (w *worker) process(ctx context.Context) error {
 			r.NeedsOwnStep = w.output.RowsIn() == 0
 			return nil
 		}
-		if d := w.flow.decoders[w.source]; d != nil && !w.records.Rows.Decoded {
+		if d := w.flow.built.Decoders[w.source]; d != nil && !w.records.Rows.Decoded {
 			if err := d.Prepare(ctx, w.records.Values); err != nil {
 				return fmt.Errorf("prepare to decode %s from offset %d: %w", r, r.Next, err)
 			}
