@@ -26,6 +26,9 @@ import (
 )
 
 // Config has what a job needs. ID, Owner, Shard, Plan, Topics, Docs and Clock are required.
+//
+// Yields, Report, HoldCopy and Meter are callbacks, because their targets belong to the caller, which imports this
+// package.
 type Config struct {
 	ID     string // the query's ID, which names its logs and its checkpoint
 	Owner  string // identifies the job; unique among all jobs ever created
@@ -109,7 +112,7 @@ type Job struct {
 	buffers    buffers
 	meter      jobMeter
 
-	// How far the job has got. These parts neither commit an epoch nor run the operators.
+	// How far the job has got. These parts neither commit an epoch nor pass rows to the operators.
 	catchUp       cuts.CatchUp
 	downstream    eventtime.Downstream
 	eventTime     *eventtime.Tracker
@@ -267,8 +270,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 	}
 }
 
-// grow commits the epoch and restarts the job from that checkpoint. The restarted job picks up new partitions, and uses
-// moments if they have become available.
+// grow commits the epoch and restarts the job from that checkpoint. The restarted job picks up new partitions.
 func (j *Job) grow(ctx context.Context) error {
 	if err := j.commits.commitState(ctx); err != nil {
 		return err

@@ -1,14 +1,3 @@
-// Package engine runs the plan of a query. A Job reads the partitions of its sources, drives the operators, and commits
-// their output together with a checkpoint.
-//
-// A step is one turn of the job's loop, which processes a few batches. An epoch is the work between two commits. This
-// package has the loop, the workers, and the decisions about when to commit. The other parts of a job are packages:
-//
-//   - input reads the source partitions.
-//   - eventtime advances watermarks and now() when no records arrive.
-//   - cuts decides when the inputs are consistent, and schemawatch notices schema changes.
-//   - epochoutput collects the output, and epochstore commits it.
-//   - state saves, restores and spills the operators' state, and statebudget limits its memory.
 package engine
 
 import (

@@ -15,8 +15,8 @@ import (
 	"leat/queries/stored/checkpoint"
 )
 
-// Output receives the rows of a run that stores nothing, in the order in which a stored query would write them. A row
-// is valid only during the call. An error ends the run. If a function is nil, its rows are dropped.
+// Output has the caller's callbacks for a run that stores nothing. They get the rows in the order in which a stored
+// query would write them. A row is valid only during the call. An error ends the run. A nil function drops its rows.
 type Output struct {
 	Results, Late, DeadLetters func(row []byte) error
 	// Details makes Results receive each row merged with the details in its record headers, as codecs.AppendDetailed

@@ -26,9 +26,7 @@ const minHoldMs = int64(time.Minute / time.Millisecond)
 
 // status builds the activity reports of a job. Only the job's goroutine uses it.
 type status struct {
-	// send is Config.Report, and may be nil. It is a callback because the runner, which shows the reports, imports this
-	// package.
-	send      func(activity.Activity)
+	send      func(activity.Activity) // Config.Report; may be nil
 	flow      *flow
 	epoch     *epochoutput.Output
 	store     *epochstore.Store

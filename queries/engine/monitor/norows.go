@@ -33,7 +33,8 @@ const (
 	noRowsCaughtUp  = "caught_up"    // all rows have been written
 )
 
-// Progress is what NoRows needs to know about a query that is running or has completed.
+// Progress is what NoRows needs to know about a query that is running or has completed. Its functions read logs or
+// ask about other queries, so NoRows calls them only if its answer depends on them.
 type Progress struct {
 	Subject
 	Plan       *plan.Plan

@@ -18,7 +18,8 @@ import (
 	"leat/queries/node/supervisor"
 )
 
-// Config has what Copies need. Only Keeps, Spare and Memory may be nil.
+// Config has what Copies need. Only Keeps, Spare and Memory may be nil. Its functions ask the catalogue and
+// the node, which this package does not import.
 type Config struct {
 	supervisor.Node
 	Topics bus.Topics
