@@ -12,7 +12,7 @@ import (
 
 // The bytes that begin the sections of a row, see state.go.
 const (
-	beforeSection = 1 + iota // only in the state log, see release03.go
+	beforeSection = 1 + iota // only in the state log, see statelog.go
 	aliasSection
 	sharedAliasSection
 	positionSection

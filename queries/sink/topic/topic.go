@@ -85,7 +85,7 @@ type Producer interface {
 // its own, the position, which is written in the same transaction as the records. So this document is written only from
 // time to time.
 //
-// Shards is empty until the first write. Release 0.1 had no positions, and used End: see release01.go.
+// Shards is empty until the first write. Release 0.1 had no positions, and used End: see repeat.go.
 type progress struct {
 	Topic   string     `json:"topic"`
 	TopicID uint64     `json:"topic_id"`

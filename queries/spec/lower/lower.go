@@ -57,7 +57,7 @@ type Catalog interface {
 
 // Options say how a spec is lowered.
 type Options struct {
-	// Settings with Arithmetic04 also select the keys of release 0.4, see release04.go.
+	// Settings with Arithmetic04 also select the keys of release 0.4, see falsekeys.go.
 	Settings expr.Settings
 	Catalog  Catalog // nil if nothing is known about records
 	// Existing is set for a stored query. An older release may have accepted what is now refused.
