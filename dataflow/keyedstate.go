@@ -21,12 +21,14 @@ type Keyed interface {
 	Restore(e StateEntry) error
 }
 
-// NoRelease03 is embedded in a Keyed operator that release 0.3 does not have, so that its state is never in the state
+// NotInStateLog is embedded in a Keyed operator that release 0.3 does not have, so that its state is never in the state
 // log.
-type NoRelease03 struct{}
+type NotInStateLog struct{}
 
 // Restore implements Keyed.
-func (NoRelease03) Restore(StateEntry) error { return errors.New("it has no entries in the state log") }
+func (NotInStateLog) Restore(StateEntry) error {
+	return errors.New("it has no entries in the state log")
+}
 
 // Opener is a Keyed operator that has something to do after its state has been restored, before it gets batches or
 // watermarks. The work must not grow with the state, except after calls of Restore. An operator without state has to

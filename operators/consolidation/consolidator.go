@@ -33,7 +33,7 @@ type Config struct {
 //
 // Process takes every batch: it never returns dataflow.ErrFull.
 type Consolidator struct {
-	dataflow.NoRelease03
+	dataflow.NotInStateLog
 	Config
 	queue    queue
 	retracts bool // the queue may have a row that has been retracted

@@ -45,8 +45,8 @@ func TestRelease03(t *testing.T) {
 	t.Parallel()
 	c := Config{By: []int{0}, Values: []int{1}, Columns: []int{2}, WithinMs: 10, Partitions: 1}
 	rig := statetest.New(t, func() *Lag { return New(c) })
-	rig.Encode03 = heldtest.Encode03
-	rig.RestoreRelease03(
+	rig.EncodeStateLog = heldtest.EncodeStateLog
+	rig.RestoreStateLog(
 		"3a728000000000000007000000008000000000000003 0104056200010303302f330501620503302f33",
 		"0070 018000000000000005000000008000000000000002",
 		"3a6b05620001 0180000000000000030503302f31",

@@ -49,7 +49,7 @@ func workOf(bytes int) int { return 1 + bytes/bytesPerWork }
 
 // window is what a Table and a Stream have in common. It works on one partition at a time.
 type window struct {
-	dataflow.NoRelease03
+	dataflow.NotInStateLog
 	tree
 	partition []dataflow.Expr
 	order     []SortKey

@@ -27,7 +27,7 @@ type LatestConfig struct {
 //
 // Its only space has the cells of the emitted row of each canonical key, as package entry writes them.
 type Latest struct {
-	dataflow.NoRelease03
+	dataflow.NotInStateLog
 	LatestConfig
 	rows    keyed.Map
 	compute *operators.Compute

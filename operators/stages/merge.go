@@ -23,7 +23,7 @@ import (
 // The position is dataflow.Batch.Order, or a number that counts the rows of ordered streams. While there are rows, the
 // second space has the next such number under the empty key, as u64 BE.
 type Merge struct {
-	dataflow.NoRelease03
+	dataflow.NotInStateLog
 	columns []int
 	rows    *keyed.Multimap
 	counter keyed.Map

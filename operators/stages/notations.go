@@ -25,7 +25,7 @@ type NotationsConfig struct {
 //
 // Its only space has the canonical keys of the Varying columns of each row that may still change, by the compared key.
 type Notations struct {
-	dataflow.NoRelease03
+	dataflow.NotInStateLog
 	NotationsConfig
 	rows keyed.Map
 

@@ -154,7 +154,7 @@ func appendNumbers(dst []byte, numbers ...uint64) []byte {
 // Open implements dataflow.Opener. It reads the pending work into memory.
 func (j *Join) Open() error {
 	if j.restored != nil {
-		j.openRelease03()
+		j.openStateLog()
 		return nil
 	}
 	value, found := j.pending.Get([]byte{progressEntry})

@@ -54,8 +54,8 @@ func (j *Join) isEntry(name, value []byte) bool {
 	return name[0] == joinedEntry && len(name) == 9 && j.isJoined(value)
 }
 
-// openRelease03 makes the join of the entries that have been restored.
-func (j *Join) openRelease03() {
+// openStateLog makes the join of the entries that have been restored.
+func (j *Join) openStateLog() {
 	names := slices.Sorted(maps.Keys(j.restored))
 	of := func(kind byte) []string { // in the order of their numbers
 		from, _ := slices.BinarySearch(names, string(kind))

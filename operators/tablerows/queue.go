@@ -28,7 +28,7 @@ type Shape struct {
 //
 // Numbers are uvarints. Cells and elements follow their sizes, and are as package entry writes them.
 type queue struct {
-	dataflow.NoRelease03
+	dataflow.NotInStateLog
 	Shape
 	chunks, progress keyed.Map
 	cursor

@@ -46,7 +46,7 @@ func retractWhatWasAdded(t *testing.T, how statetest.Origin) {
 		l = NewLookup(c, []int{0}, false, 2)
 		return l
 	})
-	k.Release03, k.Encode03 = how == statetest.FromRelease03, encodeLookup03
+	k.InStateLog, k.EncodeStateLog = how == statetest.FromStateLog, encodeLookup03
 	for i, step := range []struct {
 		id          int64
 		retracted   bool

@@ -53,7 +53,7 @@ func newFollower(t *testing.T, key, partitions int, random *rand.Rand) *follower
 	f := &follower{t: t, random: random, rows: map[string]string{}, reached: dataflow.MinTime}
 	f.decoder, _ = rows(paths)
 	f.rig = statetest.New(t, func() *Table { f.Table = New(c); return f.Table })
-	f.rig.Encode03 = encode03
+	f.rig.EncodeStateLog = encode03
 	return f
 }
 
@@ -163,7 +163,7 @@ func TestAgainstModel(t *testing.T) {
 	for seed := range testenv.Seeds(t, 12) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		f := newFollower(t, byID, 2, random)
-		f.rig.Release03 = seed%3 == 0
+		f.rig.InStateLog = seed%3 == 0
 		var newest [8]dataflow.Time
 		var rows, emitted [8]string
 		var changed []int
@@ -250,14 +250,14 @@ func TestDisturbed(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		key, partitions := int(seed%2), int(1+seed/2%2)
 		calm, f := newFollower(t, key, partitions, nil), newFollower(t, key, partitions, random)
-		f.rig.Release03 = seed%3 == 0
+		f.rig.InStateLog = seed%3 == 0
 		for step := 1; step <= 200; step++ {
 			emits := random.IntN(5) == 0
 			for _, e := range randomEvents(random, step, partitions) {
 				calm.apply(e)
 				f.apply(e)
 				// The state log has no truncated rows, whose values a move can still take until they are purged.
-				emits = emits || f.rig.Release03 && strings.Contains(e.value, `"op":"t"`)
+				emits = emits || f.rig.InStateLog && strings.Contains(e.value, `"op":"t"`)
 			}
 			calm.advance(dataflow.Time(step * 30_000))
 			f.advance(calm.reached)

@@ -48,7 +48,7 @@ func TestReadAgainTwice(t *testing.T) {
 	t.Parallel()
 	for _, how := range statetest.Origins() {
 		r := newKeyedRun(t)
-		r.rig.Release03 = how == statetest.FromRelease03
+		r.rig.InStateLog = how == statetest.FromStateLog
 		start := r.next
 		r.insert("a", "b", "c", "b")
 		until := int64(r.next) + 1

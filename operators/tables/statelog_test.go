@@ -7,7 +7,7 @@ import (
 	"leat/operators/internal/entry"
 )
 
-// encode03 is statetest.Rig.Encode03 for a Table. It repeats the unchanged rows too, so a restore has to apply many
+// encode03 is statetest.Rig.EncodeStateLog for a Table. It repeats the unchanged rows too, so a restore has to apply many
 // entries over earlier ones.
 func encode03(t *Table, w *dataflow.StateWriter) {
 	for e := range t.rows.Changes(w.Full) {
@@ -61,7 +61,7 @@ func encodeNote(w *dataflow.StateWriter, kind byte, name, value []byte) {
 	w.Delete(0, append(entry.AppendSized(append([]byte(notePrefix), kind), name), value...))
 }
 
-// encodeLookup03 is statetest.Rig.Encode03 for a Lookup.
+// encodeLookup03 is statetest.Rig.EncodeStateLog for a Lookup.
 func encodeLookup03(l *Lookup, w *dataflow.StateWriter) {
 	for e := range l.found.Changes(w.Full) {
 		key := append([]byte{lookupEntry}, e.Key...)

@@ -32,7 +32,7 @@ func newRun(t *testing.T, c Config) *run {
 	}
 	r := &run{t: t, next: 10, have: map[string]bool{}, room: -1}
 	r.rig = statetest.New(t, func() *Table { r.Table = New(c); return r.Table })
-	r.rig.Encode03 = encode03
+	r.rig.EncodeStateLog = encode03
 	return r
 }
 
@@ -150,7 +150,7 @@ func TestManyDeletions(t *testing.T) {
 	} {
 		for _, how := range statetest.Origins() {
 			r := newRun(t, Config{Records: Records{Op: 1, Paths: paths}, Keys: []int{0}, KeyPaths: paths[:1], Width: 2})
-			r.rig.Release03 = how == statetest.FromRelease03
+			r.rig.InStateLog = how == statetest.FromStateLog
 			for id := range 5 * maxEntries {
 				insert(r, id)
 			}

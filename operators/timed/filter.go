@@ -32,7 +32,7 @@ type Config struct {
 // It keeps the rows that wait, and those that will leave, or their keys if a Table has them. The rows of a stream all
 // wait at least until OnChanges.
 type Filter struct {
-	dataflow.NoRelease03
+	dataflow.NotInStateLog
 	Config
 	now              dataflow.Now
 	waiting, passing queue

@@ -78,7 +78,7 @@ func TestTable(t *testing.T) {
 			}
 			return NewTable(config, byFirstColumn, fmt.Sprint(config))
 		})
-		rig.Release03, rig.Encode03 = random.IntN(2) == 0 && config.IsPlain(), encode03
+		rig.InStateLog, rig.EncodeStateLog = random.IntN(2) == 0 && config.IsPlain(), encode03
 		out, groups := &results{t: t, rows: map[int64]int64{}}, map[int64]int64{}
 		for round := range 31 {
 			for range random.IntN(20) {
@@ -235,8 +235,8 @@ func TestRanks(t *testing.T) {
 func TestTableOfRelease03(t *testing.T) {
 	t.Parallel()
 	rig := statetest.New(t, func() *Table { return NewTable(Config{By: by(1, false), N: 2, Keys: 1}, byFirstColumn, "") })
-	rig.Encode03 = encode03
-	rig.RestoreRelease03(
+	rig.EncodeStateLog = encode03
+	rig.RestoreStateLog(
 		"0d6704bff0000000000000 0103030100000000000000030a00000000000000030000000000000000",
 		"9c6704c000000000000000 0101030200000000000000031400000000000000030000000000000000",
 		"1e6704c008000000000000 0100030300000000000000031e00000000000000030000000000000000",
@@ -249,7 +249,7 @@ func TestTableOfRelease03(t *testing.T) {
 	}
 }
 
-// encode03 is statetest.Rig.Encode03 for a Table.
+// encode03 is statetest.Rig.EncodeStateLog for a Table.
 func encode03(t *Table, w *dataflow.StateWriter) {
 	for e := range t.groups.Changes(w.Full) {
 		number, key := byte(codecs.KeyHash(e.Key)), append([]byte{groupEntry}, e.Key...)

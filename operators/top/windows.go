@@ -32,7 +32,7 @@ type WindowsConfig struct {
 // The rankings are divided among owners by the values of Per. See candidates.go for the state.
 type Windows struct {
 	WindowsConfig
-	dataflow.NoRelease03
+	dataflow.NotInStateLog
 	heads  *keyed.Multimap
 	blocks keyed.Map
 

@@ -86,7 +86,7 @@ const MaxWithinMs = 60
 func Run(t *testing.T, random *rand.Rand, partitions int, create func() Operator) (rows []Row, out *Output) {
 	t.Helper()
 	rig, out := statetest.New(t, create), &Output{room: random.IntN(3)}
-	rig.Release03, rig.Encode03 = random.IntN(2) == 0, Encode03
+	rig.InStateLog, rig.EncodeStateLog = random.IntN(2) == 0, EncodeStateLog
 	advance := func(w dataflow.Time) {
 		for done := false; !done; rig.Disturb(random) {
 			var err error
@@ -109,7 +109,7 @@ func Run(t *testing.T, random *rand.Rand, partitions int, create func() Operator
 			advance(w)
 		}
 	}
-	rig.Release03 = false
+	rig.InStateLog = false
 	advance(w + 20 + MaxWithinMs)
 	rig.Commit(false)
 	if out.waiting != 0 || rig.Bytes() != 0 || rig.Disk.Len() != 0 {

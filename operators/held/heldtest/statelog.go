@@ -9,8 +9,8 @@ import (
 	"leat/dataflow/keyed"
 )
 
-// Encode03 is statetest.Rig.Encode03 for an operator whose keyed state is a recent.Keys.
-func Encode03[O dataflow.Keyed](op O, w *dataflow.StateWriter) {
+// EncodeStateLog is statetest.Rig.EncodeStateLog for an operator whose keyed state is a recent.Keys.
+func EncodeStateLog[O dataflow.Keyed](op O, w *dataflow.StateWriter) {
 	const timeBytes = 8 // at the beginning of a value
 	changes := slices.Collect(op.Spaces()[0].Changes(w.Full))
 	changes = slices.DeleteFunc(changes, func(e keyed.Entry) bool { return e.Deleted })

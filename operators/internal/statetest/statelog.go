@@ -8,10 +8,10 @@ import (
 	"leat/log"
 )
 
-// RestoreRelease03 restarts the operator with records that release 0.3 has written to the state log. Each has the key
+// RestoreStateLog restarts the operator with records that release 0.3 has written to the state log. Each has the key
 // without the node, a space, and the value, both in hexadecimal. The test fails unless the restored state is
 // encoded as the same records again.
-func (r *Rig[O]) RestoreRelease03(records ...string) {
+func (r *Rig[O]) RestoreStateLog(records ...string) {
 	r.t.Helper()
 	var block log.Block
 	for _, text := range records {
@@ -20,7 +20,7 @@ func (r *Rig[O]) RestoreRelease03(records ...string) {
 		r.check(err)
 		block.Add(append([]byte{operatorNumber}, key...), value)
 	}
-	r.Release03, r.migrated, r.chunks = true, false, []log.Block{block}
+	r.InStateLog, r.migrated, r.chunks = true, false, []log.Block{block}
 	r.Restart(false)
 	var written []string
 	for _, chunk := range r.Commit(true) {
@@ -37,7 +37,7 @@ func (r *Rig[O]) RestoreRelease03(records ...string) {
 // Migrate moves the keyed state to its own log, and restarts the operator with that state on disk.
 func (r *Rig[O]) Migrate() {
 	r.t.Helper()
-	r.Release03 = false
+	r.InStateLog = false
 	r.Commit(false)
 	r.Restart(true)
 }

@@ -19,11 +19,11 @@ const operatorNumber = 1
 // Rig has an operator and the logs of its state.
 type Rig[O dataflow.Operator] struct {
 	Op O
-	// Release03 means that the state log has the keyed state too. Disturb clears it at some point.
-	Release03 bool
-	// Encode03 makes the entries that release 0.3 had for the keyed state: the changed ones, or all if w.Full. It is
-	// needed with Release03.
-	Encode03 func(op O, w *dataflow.StateWriter)
+	// InStateLog means that the state log has the keyed state too. Disturb clears it at some point.
+	InStateLog bool
+	// EncodeStateLog makes the entries that release 0.3 had for the keyed state: the changed ones, or all if w.Full. It is
+	// needed with InStateLog.
+	EncodeStateLog func(op O, w *dataflow.StateWriter)
 	// Ordered is for an operator whose entries in a snapshot depend on their order. None is then written twice.
 	Ordered bool
 	Disk    keyedtest.Disk
@@ -67,12 +67,12 @@ func (r *Rig[O]) Usage() keyed.Usage { return r.graph.Store().Usage() }
 // Commit takes a snapshot, and returns what it has added to the state log.
 func (r *Rig[O]) Commit(full bool) []log.Block {
 	r.t.Helper()
-	migrates := !r.Release03 && !r.migrated
-	w := dataflow.StateWriter{ChunkBytes: 1, Full: full || migrates || r.Release03 && r.restored}
+	migrates := !r.InStateLog && !r.migrated
+	w := dataflow.StateWriter{ChunkBytes: 1, Full: full || migrates || r.InStateLog && r.restored}
 	r.check(r.graph.Flush())
 	r.check(r.graph.Snapshot(&w))
-	if r.Release03 {
-		r.Encode03(r.Op, &w)
+	if r.InStateLog {
+		r.EncodeStateLog(r.Op, &w)
 		r.graph.Store().ForgetChanges()
 	} else {
 		r.graph.Store().Snapshot(&r.Disk, migrates)
@@ -84,7 +84,7 @@ func (r *Rig[O]) Commit(full bool) []log.Block {
 	if !r.Ordered {
 		r.chunks = append(r.chunks, w.Chunks[:min(1, len(w.Chunks))]...) // one is written twice
 	}
-	r.migrated, r.restored = !r.Release03, false
+	r.migrated, r.restored = !r.InStateLog, false
 	if changed := r.graph.ChangedBytes() + r.Usage().Changed; changed != 0 {
 		r.t.Fatalf("%d bytes are changed right after a snapshot", changed)
 	}
@@ -117,15 +117,15 @@ func (r *Rig[O]) Records() (all []log.Record) {
 // Origin says where the keyed state comes from after a restart.
 type Origin int
 
-// The origins. FromRelease03 needs Rig.Release03.
+// The origins. FromStateLog needs Rig.InStateLog.
 const (
 	FromLog Origin = iota
 	FromDisk
-	FromRelease03
+	FromStateLog
 )
 
 // Origins returns all of them.
-func Origins() []Origin { return []Origin{FromLog, FromDisk, FromRelease03} }
+func Origins() []Origin { return []Origin{FromLog, FromDisk, FromStateLog} }
 
 // Resume takes a snapshot, and restarts the operator.
 func (r *Rig[O]) Resume(from Origin) {
@@ -142,7 +142,7 @@ func (r *Rig[O]) Restart(onDisk bool) {
 	r.start()
 	for _, record := range r.Records() {
 		key, value := bytes.Clone(record.Key), bytes.Clone(record.Value)
-		key[0] = operatorNumber // the entries of Encode03 lack it
+		key[0] = operatorNumber // the entries of EncodeStateLog lack it
 		r.check(r.graph.Restore(key, value))
 		clear(key) // the operator must not keep them
 		clear(value)
@@ -162,7 +162,7 @@ func (r *Rig[O]) Disturb(random *rand.Rand) {
 	if random.IntN(4) > 0 {
 		return
 	}
-	r.Release03 = r.Release03 && random.IntN(20) > 0
+	r.InStateLog = r.InStateLog && random.IntN(20) > 0
 	r.Commit(random.IntN(5) == 0)
 	before := r.Bytes()
 	switch {
