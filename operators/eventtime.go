@@ -34,7 +34,7 @@ type EventTimeConfig struct {
 	Instants   codecs.Instants // how the values of the column are read
 	DelayMs    int64           // max_out_of_orderness or max_delay, plus allowed_lateness
 	MaxAheadMs int64           // how far past its append time a row may be and still move the watermark; 0 = no limit
-	// CapsAhead makes a row that is further ahead count as its append time plus MaxAheadMs, as in release 0.3.
+	// CapsAhead makes a row that is further ahead count as its append time plus MaxAheadMs.
 	CapsAhead  bool
 	Partitions int    // of all sources
 	Stamps     Stamps // of the rows of another query; nil for the records of a topic

@@ -196,8 +196,8 @@ const moreDigits = 6
 // removed. m must not be 0.
 func (n Number) Quo(m Number) Number { return n.quo(m, MaxDigits) }
 
-// Quo04 is Quo without the further digits, as releases up to 0.4 divide.
-func (n Number) Quo04(m Number) Number { return n.quo(m, 0) }
+// ShortQuo is Quo without the further digits of small quotients.
+func (n Number) ShortQuo(m Number) Number { return n.quo(m, 0) }
 
 // quo adds further digits only up to the scale most.
 func (n Number) quo(m Number, most int) Number {

@@ -78,7 +78,7 @@ func TestArithmetic(t *testing.T) {
 			t.Fatalf("%s against %s: %d", a, b, a.Cmp(b))
 		}
 		if y.Sign() != 0 {
-			q := a.Quo04(b)
+			q := a.ShortQuo(b)
 			check("quotient", q.Round(scale+moreDigits), new(big.Rat).Quo(x, y), scale+moreDigits)
 			if q.Scale() < scale || q.Scale() > scale+moreDigits {
 				t.Fatalf("%s / %s is %s", a, b, q)

@@ -36,19 +36,19 @@ func (f *format) KeyType() (*codecs.Type, error) {
 }
 
 // KeyDecoder implements recordkey.Format.
-func (f *format) KeyDecoder(as06 bool) recordkey.Decoder {
-	return f.library.newKeyDecoder(f.topic, as06)
+func (f *format) KeyDecoder(looseNames bool) recordkey.Decoder {
+	return f.library.newKeyDecoder(f.topic, looseNames)
 }
 
 // keyDecoder implements recordkey.Decoder.
 type keyDecoder struct {
-	format  *format
-	frames  *decoder
-	as06    bool
-	pinned  *pinnedKeys // nil = the present subjects count
-	origins map[uint32]keyOrigin
-	schemas map[uint32]*registry.Schema
-	types   map[string]*keyType // by frame, including the message index
+	format     *format
+	frames     *decoder
+	looseNames bool
+	pinned     *pinnedKeys // nil = the present subjects count
+	origins    map[uint32]keyOrigin
+	schemas    map[uint32]*registry.Schema
+	types      map[string]*keyType // by frame, including the message index
 	// typeBytes is the memory of the parsed schemas that types refer to.
 	typeBytes int64
 	// unpinned counts the schemas that have become key schemas of the topic since its subjects were pinned.
@@ -68,17 +68,17 @@ type keyType struct {
 	exact  bool   // decoding loses nothing
 }
 
-func (l *Library) newKeyDecoder(topic string, as06 bool) *keyDecoder {
-	f := &format{library: l, topic: topic, asWritten: true, omitsExtensions: as06}
+func (l *Library) newKeyDecoder(topic string, looseNames bool) *keyDecoder {
+	f := &format{library: l, topic: topic, asWritten: true, omitsExtensions: looseNames}
 	return &keyDecoder{
-		format: f, frames: f.newDecoder([]codecs.Path{{}}), as06: as06,
+		format: f, frames: f.newDecoder([]codecs.Path{{}}), looseNames: looseNames,
 		origins: map[uint32]keyOrigin{}, schemas: map[uint32]*registry.Schema{}, types: map[string]*keyType{},
 	}
 }
 
 // Prepare implements recordkey.Decoder.
 func (d *keyDecoder) Prepare(ctx context.Context, keys [][]byte) error {
-	if err := d.frames.Prepare(ctx, keys); err != nil || d.as06 {
+	if err := d.frames.Prepare(ctx, keys); err != nil || d.looseNames {
 		return err
 	}
 	asked, before := false, uint32(0)
@@ -133,7 +133,7 @@ func (d *keyDecoder) Outdated() bool { return d.unpinned > 0 && len(d.origins) >
 func (d *keyDecoder) Decode(key []byte) (v codecs.Value, ambiguous bool) {
 	id, _, framed := codecs.CutConfluent(key)
 	origin, binary := ownKey, len(key) == 8 || len(key) == 16 // a long or a UUID
-	if !d.as06 {
+	if !d.looseNames {
 		origin = d.origins[id]
 	}
 	if !framed || origin == unregistered || origin == valueOnly && binary {

@@ -90,8 +90,8 @@ type pinnedKeys struct {
 	subjects recordkey.Subjects
 }
 
-func (p *pinnedKeys) KeyDecoder(as06 bool) recordkey.Decoder {
-	d := p.library.newKeyDecoder(p.topic, as06)
+func (p *pinnedKeys) KeyDecoder(looseNames bool) recordkey.Decoder {
+	d := p.library.newKeyDecoder(p.topic, looseNames)
 	d.pinned = p
 	return d
 }

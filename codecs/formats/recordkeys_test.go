@@ -46,8 +46,8 @@ func keyFormat(t *testing.T, r *formatstest.Registry, stored bool) recordkey.For
 }
 
 // keyNamer returns a function that gives the name of a key.
-func keyNamer(t *testing.T, keys recordkey.Format, as06 bool) func(key string) string {
-	reader := recordkey.NewReader(keys, as06)
+func keyNamer(t *testing.T, keys recordkey.Format, looseNames bool) func(key string) string {
+	reader := recordkey.NewReader(keys, looseNames)
 	return func(key string) string {
 		if err := reader.Prepare(t.Context(), [][]byte{[]byte(key)}); err != nil {
 			t.Fatal(err)
@@ -118,9 +118,9 @@ func TestDifferentKeysHaveDifferentNames(t *testing.T) {
 	r, seed := formatstest.New(), testenv.Seed(t)
 	source := rand.NewPCG(seed, 0)
 	for producer, next := range keyProducers(r, rand.New(source)) {
-		collision := func(stored, as06 bool) string {
+		collision := func(stored, looseNames bool) string {
 			source.Seed(seed, 0)
-			nameOf, keys := keyNamer(t, keyFormat(t, r, stored), as06), map[string]string{}
+			nameOf, keys := keyNamer(t, keyFormat(t, r, stored), looseNames), map[string]string{}
 			for range testenv.Count(2000, 20_000) {
 				key := next()
 				name := nameOf(key)

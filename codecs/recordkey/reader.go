@@ -10,8 +10,8 @@ import (
 
 // Format knows the registered schemas that the keys of a topic may have. It is safe for concurrent use.
 type Format interface {
-	// KeyDecoder returns a new decoder. With as06 it takes the ID of any schema for a frame, and qualifies no name.
-	KeyDecoder(as06 bool) Decoder
+	// KeyDecoder returns a new decoder. With looseNames it takes the ID of any schema for a frame, and qualifies no name.
+	KeyDecoder(looseNames bool) Decoder
 	// KeyType returns the type of the newest version of the subject "{topic}-key", nil if there is none.
 	KeyType() (*codecs.Type, error)
 	// KeySubjects returns the present "{topic}-key". If that does not exist and recordNames is set, it returns the
@@ -39,17 +39,17 @@ type Decoder interface {
 
 // Reader reads keys of any format. It is not safe for concurrent use, and neither are the keys that it returns.
 type Reader struct {
-	decoder Decoder // nil = all keys are text
-	as06    bool
-	values  []codecs.Value
+	decoder    Decoder // nil = all keys are text
+	looseNames bool
+	values     []codecs.Value
 }
 
-// NewReader returns a Reader for a format, which may be nil. as06 gives keys the names of release 0.6, in which some
+// NewReader returns a Reader for a format, which may be nil. looseNames names keys by their values alone, so that some
 // different keys are equal.
-func NewReader(format Format, as06 bool) *Reader {
-	r := &Reader{as06: as06}
+func NewReader(format Format, looseNames bool) *Reader {
+	r := &Reader{looseNames: looseNames}
 	if format != nil {
-		r.decoder = format.KeyDecoder(as06)
+		r.decoder = format.KeyDecoder(looseNames)
 	}
 	return r
 }

@@ -34,8 +34,8 @@ type Spec struct {
 	// OfKey is 1 + the index of the group key that the result is written in place of, unless it is null. Such aggregates
 	// follow all others, which have 0.
 	OfKey int
-	// Quotient04 makes an average of decimals what it is in releases up to 0.4, see decimal.Number.Quo04.
-	Quotient04 bool
+	// ShortQuotient computes an average of decimals with decimal.Number.ShortQuo.
+	ShortQuotient bool
 }
 
 // words is the state of an aggregate function that needs a fixed number of uint64 words per group. The methods get
@@ -96,9 +96,9 @@ type accumulator struct {
 	family   []int // the later aggregates whose values are queued with its own, see deferred.go
 	inFamily bool  // it is one of those of another aggregate
 
-	convert    func(codecs.Value) (codecs.Value, error) // Spec.Result
-	quotient04 bool
-	separator  string
+	convert       func(codecs.Value) (codecs.Value, error) // Spec.Result
+	shortQuotient bool
+	separator     string
 
 	ofKey     int                      // Spec.OfKey
 	notations int                      // index of the accumulator for Spec.Notations; 0 if there is none

@@ -30,7 +30,7 @@ type Records struct {
 	// result is the same decoder if it has to be prepared.
 	Rows, Envelopes func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder)
 	KeyFormat       recordkey.Format // nil = there are no schemas
-	Keys06          bool             // the keys of records have the names of release 0.6, see recordkey.NewReader
+	LooseKeyNames   bool             // see recordkey.NewReader
 }
 
 // kind is what a record does to a table.
@@ -66,7 +66,7 @@ type sideDecoder struct {
 
 func newReader(of *Records) *reader {
 	return &reader{
-		Records: of, keys: recordkey.NewReader(of.KeyFormat, of.Keys06),
+		Records: of, keys: recordkey.NewReader(of.KeyFormat, of.LooseKeyNames),
 		onlyColumns: !slices.ContainsFunc(of.Paths, func(p codecs.Path) bool {
 			return !debezium.IsOwn(p) && (len(p.Steps()) != 1 || p.Steps()[0].Member == "payload")
 		}),

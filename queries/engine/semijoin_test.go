@@ -8,6 +8,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log/bus"
+	"leat/queries/legacy"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
@@ -82,9 +83,9 @@ func TestHotKeyOfASemiJoin(t *testing.T) {
 	for i := range rows {
 		rows[i] = fmt.Sprintf(`{"id":%d,"k":1,"t":%[1]d}`, i)
 	}
-	for keys, isLinear := range map[plan.KeyRule]bool{plan.ExactKeys: true, plan.Keys04: false} {
+	for _, isLinear := range []bool{true, false} {
 		topics, written := querytest.Bus(t, rows), 0
-		names := plan.Names{Topics: topics, Semantics: plan.Semantics{Keys: keys}}
+		names := plan.Names{Topics: topics, Semantics: plan.Semantics{Rules: legacy.Rules{}.WithExactKeys(isLinear), FixedKeys: true}}
 		p, _, problems := names.Compile(t.Context(), []byte(semiSources.Replace(query)))
 		if len(problems) > 0 {
 			t.Fatal(problems)
@@ -104,7 +105,7 @@ func TestHotKeyOfASemiJoin(t *testing.T) {
 			t.Fatalf("%d rows, %v", len(got), err)
 		}
 		if written < 1000*len(rows) != isLinear {
-			t.Errorf("key rule %d: %d bytes of state for %d rows", keys, written, len(rows))
+			t.Errorf("exact keys %t: %d bytes of state for %d rows", isLinear, written, len(rows))
 		}
 	}
 }

@@ -52,7 +52,7 @@ func (e *Expr) comparedWith(other *Expr) *Expr {
 
 // comparison is newComparison for operands that may be bytes.
 func (w *walker) comparison(op opcode, a, b *Expr) (*Expr, error) {
-	if !w.scope.As06() {
+	if !w.scope.Keeps().Base64Bytes {
 		a, b = ComparableBytes(a, b)
 	}
 	return newComparison(op, a, b)
@@ -60,7 +60,7 @@ func (w *walker) comparison(op opcode, a, b *Expr) (*Expr, error) {
 
 // membership returns the unchecked operation x in array.
 func (w *walker) membership(x, array *Expr) *Expr {
-	if !w.scope.As06() && x.hasBytes() && isBytes(array.Type().Items) {
+	if !w.scope.Keeps().Base64Bytes && x.hasBytes() && isBytes(array.Type().Items) {
 		return &Expr{op: opWithin, args: []*Expr{x.restoreBytes(), array}, convert: functions.RestoreBytes}
 	}
 	return &Expr{op: opWithin, args: []*Expr{x, array}}

@@ -5,6 +5,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/queries/legacy"
 )
 
 // bytesScope has one column with the bytes of an element.
@@ -25,7 +26,7 @@ func TestResultsInQueriesOf06(t *testing.T) {
 		"merge({d: decimal('0.10')}, {}).d * 3": "0.30000000000000004",
 		"values({d: decimal('0.10')})":          "[0.10]",
 	} {
-		e, err := Parse(text, bytesScope{Settings{Records06: true}})
+		e, err := Parse(text, bytesScope{Settings{Legacy: legacy.Rules{Base64Bytes: true}}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -27,9 +27,9 @@ func (w *walker) callOf(n ast.Node) *Expr {
 	if f == nil {
 		return w.fail(n, "%s() is not available%s", name, functionHint(name))
 	}
-	if f.Earlier != nil && w.scope.Earlier() {
+	if f.LegacyEval != nil && f.LegacyIf(w.scope.Keeps()) {
 		earlier := *f
-		earlier.Eval, f = f.Earlier, &earlier
+		earlier.Eval, f = f.LegacyEval, &earlier
 	}
 	switch name {
 	case "has":
@@ -80,7 +80,7 @@ func (w *walker) call(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 	if w.failure != nil {
 		return e
 	}
-	if len(args) == 1 && f.Arg(0).IsBinary && (f.AlwaysBytes || !w.scope.As06()) {
+	if len(args) == 1 && f.Arg(0).IsBinary && (f.AlwaysBytes || !w.scope.Keeps().Base64Bytes) {
 		e.args[0] = e.args[0].restoreBytes()
 	}
 	if prepare, ok := f.Eval.(functions.Prepare); ok {
@@ -91,7 +91,7 @@ func (w *walker) call(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 
 // prepare converts a call of a function that takes literals.
 func (w *walker) prepare(n ast.Node, args []ast.Node, e *Expr, prepare functions.Prepare) *Expr {
-	call := functions.Call{Args: make([]codecs.Value, len(args)), Rules: w.scope.Zones(), Earlier: w.scope.Earlier(),
+	call := functions.Call{Args: make([]codecs.Value, len(args)), Rules: w.scope.Zones(), Legacy: w.scope.Keeps(),
 		Warn: func(text string) { e.warnings = append(e.warnings, text) }}
 	for i, a := range e.args {
 		switch takes := e.call.Arg(i); {

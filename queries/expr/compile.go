@@ -266,8 +266,8 @@ func compileArithmetic(e *Expr) valueFunc {
 		return compileApplied(e)
 	}
 	op, x, y := functions.Operator(e.op-opAdd), compileValue(e.args[0]), compileValue(e.args[1])
-	if e.op == opDiv && e.as04 {
-		op = functions.Div04
+	if e.op == opDiv && e.short {
+		op = functions.ShortDiv
 	}
 	adapts := e.op == opAdd && e.changes != nil
 	general := func(b *dataflow.Batch, row int) (codecs.Value, error) {

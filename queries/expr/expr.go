@@ -56,7 +56,8 @@ type Expr struct {
 	zone     *time.Location                  // nil unless it is declared, and from a table or a Parquet file
 	convert  func(codecs.Value) codecs.Value // opConvert; opIn, opWithin: for the elements, nil = none
 	apply    applyFunc                       // arithmetic with times; nil for that of numbers and texts
-	as04     bool                            // opDiv: see functions.Div04; opField: of a table, with As04
+	short    bool                            // opDiv: see functions.ShortDiv
+	untyped  bool                            // opField: of a table, with legacy.Rules.UntypedTimes
 }
 
 // opcode is the operation of an Expr.
@@ -150,9 +151,9 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 
 // declare sets the type of a field.
 func (e *Expr) declare(s Scope, t Type) {
-	c := t.Changes
-	e.of, e.declared = t.Of, !s.As04() && (c == nil || c.OfTables)
-	e.as04 = s.As04() && c != nil && c.OfTables
+	c, untyped := t.Changes, s.Keeps().UntypedTimes
+	e.of, e.declared = t.Of, !untyped && (c == nil || c.OfTables)
+	e.untyped = untyped && c != nil && c.OfTables
 	switch one := cmp.Or(t.Of.Items, t.Of); {
 	case !e.declared:
 	case c != nil:

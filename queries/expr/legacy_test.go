@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"leat/codecs"
+	"leat/queries/legacy"
 )
 
 // TestEarlierReleases: functions keep their results in the queries that release 0.3 stored.
@@ -16,13 +17,13 @@ func TestEarlierReleases(t *testing.T) {
 		`parse_time("08:30", "HH:mm", "UTC")`:   {"30600000", "-62167188600000"},
 		`format_time(0, "X", "Asia/Kathmandu")`: {`"+0530"`, `"+0530"`},
 	} {
-		for i, release := range []Release{CurrentRelease, Release03} {
-			e, err := Parse(text, &Fields{Settings: Settings{Release: release}})
+		for i, rules := range []legacy.Rules{{}, {InitcapAtPunctuation: true, SimpleTimePatterns: true}} {
+			e, err := Parse(text, &Fields{Settings: Settings{Legacy: rules}})
 			if err != nil {
 				t.Fatalf("%s: %v", text, err)
 			}
 			if got := string(codecs.AppendJSON(nil, e.value)); got != want[i] {
-				t.Errorf("%s in release %d is %s, want %s", text, release, got, want[i])
+				t.Errorf("%s with %+v is %s, want %s", text, rules, got, want[i])
 			}
 		}
 	}

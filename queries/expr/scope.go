@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/queries/legacy"
 )
 
 // Scope resolves the names in an expression.
@@ -16,9 +17,7 @@ type Scope interface {
 
 	// Settings implements the remaining methods.
 	Zones() codecs.ZoneRules
-	Earlier() bool
-	As04() bool
-	As06() bool
+	Keeps() legacy.Rules
 }
 
 // Type describes the values of a column. It is all that an expression knows about them.
@@ -45,31 +44,12 @@ func (t Type) OrNull() Type {
 
 // Settings are the same for all expressions of a query.
 type Settings struct {
-	Rules        codecs.ZoneRules // of the time zones that expressions name; nil for the current ones
-	Release      Release          // that stored the query
-	Arithmetic04 bool             // see As04
-	Records06    bool             // see As06
+	Rules  codecs.ZoneRules // of the time zones that expressions name; nil for the current ones
+	Legacy legacy.Rules
 }
-
-// Release is a release of Leat in which some expressions had another meaning.
-type Release uint8
-
-// The releases, newest first.
-const (
-	CurrentRelease Release = iota
-	Release03
-	Release02
-)
 
 // Zones returns Rules.
 func (s Settings) Zones() codecs.ZoneRules { return s.Rules }
 
-// Earlier reports whether release 0.3 or an earlier one stored the query, so that functions keep their results.
-func (s Settings) Earlier() bool { return s.Release != CurrentRelease }
-
-// As04 reports whether the query keeps the arithmetic of release 0.4. Operations then ignore the types of times, and
-// small quotients of decimals get no further digits.
-func (s Settings) As04() bool { return s.Arithmetic04 }
-
-// As06 reports whether the bytes inside arrays are always base64 strings for the operations that release 0.6 has.
-func (s Settings) As06() bool { return s.Records06 }
+// Keeps returns Legacy.
+func (s Settings) Keeps() legacy.Rules { return s.Legacy }

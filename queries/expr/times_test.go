@@ -5,6 +5,7 @@ import (
 
 	"leat/codecs"
 	"leat/operators/aggregates"
+	"leat/queries/legacy"
 )
 
 // The tests in tests/queries have the operations on the times of sources.
@@ -24,7 +25,7 @@ func TestIntervalsOfFiles(t *testing.T) {
 		`span > "PT2H"`: {`true`, `false`},
 	} {
 		for i, as04 := range []bool{false, true} {
-			names := &Fields{Format: format, Settings: Settings{Arithmetic04: as04}}
+			names := &Fields{Format: format, Settings: Settings{Legacy: legacy.Rules{UntypedTimes: as04, ShortQuotients: as04}}}
 			e, err := Parse(text, names)
 			if err != nil {
 				t.Fatal(err)
@@ -105,14 +106,14 @@ func TestTimesOfFiles(t *testing.T) {
 // TestSmallAverage: an average of decimals has the digits of a quotient.
 func TestSmallAverage(t *testing.T) {
 	t.Parallel()
-	for quotient04, want := range map[bool]string{false: "0.0333333", true: "0.033333"} {
+	for shortQuotient, want := range map[bool]string{false: "0.0333333", true: "0.033333"} {
 		names := &Fields{}
 		a, err := ParseAggregate("avg(decimal(x))", names)
 		if err != nil {
 			t.Fatal(err)
 		}
 		spec := a.Spec()
-		spec.Quotient04 = quotient04
+		spec.ShortQuotient = shortQuotient
 		list, err := aggregates.Compile([]aggregates.Spec{spec})
 		if err != nil {
 			t.Fatal(err)

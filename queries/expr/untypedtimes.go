@@ -8,10 +8,10 @@ import (
 	"leat/operators/aggregates"
 )
 
-// TimesDifferFrom04 reports whether e, which may be nil, has an operation on times whose results are different with
-// Settings.As04. That release compares dates and timestamps by value too, and their texts sort correctly in the years 1
-// to 9999. So only their conversions to another notation count.
-func (e *Expr) TimesDifferFrom04() bool {
+// NeedsTimeTypes reports whether e, which may be nil, has an operation on times whose results are different with
+// legacy.Rules.UntypedTimes. Dates and timestamps are compared by value with that rule too, and their texts sort
+// correctly in the years 1 to 9999. So only their conversions to another notation count.
+func (e *Expr) NeedsTimeTypes() bool {
 	isClock := func(a *Expr) bool { return a.op == opConvert && a.args[0].asOperand().logical == codecs.LogicalTime }
 	switch {
 	case e == nil:
@@ -19,14 +19,14 @@ func (e *Expr) TimesDifferFrom04() bool {
 	case e.apply != nil && !e.asOperand().subtractsTimes(), e.op == opEach && e.of != nil:
 		return true
 	case e.op >= opEq && e.op <= opGe && isClock(e.args[0]) && isClock(e.args[1]): // their texts sort correctly
-		return e.args[0].args[0].TimesDifferFrom04() || e.args[1].args[0].TimesDifferFrom04()
+		return e.args[0].args[0].NeedsTimeTypes() || e.args[1].args[0].NeedsTimeTypes()
 	case e.op == opConvert && e.changesTimes():
 		return true
 	}
-	return e.body.TimesDifferFrom04() || slices.ContainsFunc(e.args, (*Expr).TimesDifferFrom04)
+	return e.body.NeedsTimeTypes() || slices.ContainsFunc(e.args, (*Expr).NeedsTimeTypes)
 }
 
-// changesTimes is TimesDifferFrom04 for an opConvert itself.
+// changesTimes is NeedsTimeTypes for an opConvert itself.
 func (e *Expr) changesTimes() bool {
 	switch x := e.args[0].asOperand(); {
 	case temporal.Is(x.logical) && !x.hasDate():
@@ -40,9 +40,9 @@ func (e *Expr) changesTimes() bool {
 	}
 }
 
-// TimesDifferFrom04 is like that of an expression, for the function itself.
-func (a *Aggregate) TimesDifferFrom04() bool {
+// NeedsTimeTypes is like that of an expression, for the function itself.
+func (a *Aggregate) NeedsTimeTypes() bool {
 	fn := aggregates.Named(a.Fn)
-	return fn != nil && (a.takesIntervals() || fn.Groups && a.Arg.Key().TimesDifferFrom04() ||
-		fn.Sorts && a.Arg.Rank().TimesDifferFrom04() || a.By.Rank().TimesDifferFrom04())
+	return fn != nil && (a.takesIntervals() || fn.Groups && a.Arg.Key().NeedsTimeTypes() ||
+		fn.Sorts && a.Arg.Rank().NeedsTimeTypes() || a.By.Rank().NeedsTimeTypes())
 }

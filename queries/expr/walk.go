@@ -300,7 +300,7 @@ func (w *walker) binary(n *ast.BinaryNode) *Expr {
 	if op >= opEq && op <= opGe {
 		e, err = w.comparison(op, a, b)
 	} else {
-		e, err = newOperation(&Expr{op: op, args: []*Expr{a, b}, as04: w.scope.As04()})
+		e, err = newOperation(&Expr{op: op, args: []*Expr{a, b}, short: w.scope.Keeps().ShortQuotients})
 	}
 	return w.made(n, e, err)
 }

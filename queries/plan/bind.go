@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"leat/codecs"
+	"leat/queries/expr"
 	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/plan/sinkbind"
 	"leat/queries/sink"
@@ -28,8 +29,7 @@ func (n Names) bindSources(ctx context.Context, q *Query) *sourcebind.Binding {
 	return sourcebind.Bind(ctx, sourcebind.Config{
 		Topics: n.Topics, Formats: n.Formats, Records: n.Records, History: n.History, Tables: n.Tables,
 		PresentRows: n.PresentRows, Pins: n.Pins, SchemasOf: n.SchemasOf, PresentTypes: n.PresentTypes,
-		Existing: n.Existing, Settings: n.settings(), As03: n.As03(), Records06: n.Records06,
-		PlainProtobuf: n.PlainProtobuf, KeySchemas: n.KeySchemas, KeySubjects: n.KeySubjects,
+		Existing: n.Existing, Settings: expr.Settings{Legacy: n.Rules}, KeySchemas: n.KeySchemas, KeySubjects: n.KeySubjects,
 		Details: sinkbind.DetailUse(n.SinkKinds, q, n.Details), UnpackAny: n.unpacksAny,
 		NamedFields:    sync.OnceValue(func() map[string][]codecs.Path { return n.namedFields(ctx, q) }),
 		DescribesTable: n.describesTable, Request: n.request,
@@ -39,7 +39,7 @@ func (n Names) bindSources(ctx context.Context, q *Query) *sourcebind.Binding {
 func (n Names) sinkConfig() sinkbind.Config {
 	c := sinkbind.Config{
 		Kinds: n.SinkKinds, Topics: n.Topics, Formats: n.Formats, Brokers: n.Brokers, Targets: n.Sinks, Pins: n.Pins,
-		SchemasOf: n.SchemasOf, Settings: n.settings(), Existing: n.Existing, Records06: n.Records06,
+		SchemasOf: n.SchemasOf, Settings: expr.Settings{Legacy: n.Rules}, Existing: n.Existing,
 	}
 	if fit := n.fit; fit != nil {
 		c.NoteMissingField = func(missing bool) { fit.missingField = missing }

@@ -24,7 +24,7 @@ func (p *Plan) compat() *statecompat.Plan {
 func (s *stage) compat() *statecompat.Stage {
 	d := &statecompat.Stage{
 		Stage: s.Stage, Rows: s.rows, Spec: s.spec, Sources: boundSources(s.Sources), Columns: s.ungroupedColumns(),
-		Stored: s.storedColumns(), HasJoin: s.join != nil, Joins06: s.names.Joins06,
+		Stored: s.storedColumns(), HasJoin: s.join != nil, OrderedJoins: s.names.OrderedJoins,
 		AsksForEarlyPairs: slices.ContainsFunc(s.joins(), func(j *joinStep) bool { return j.Early }),
 	}
 	for _, step := range s.steps {

@@ -17,7 +17,7 @@ func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, 
 	return n.CompileDraft(ctx, spec.Text(body))
 }
 
-// compileDraft is like CompileDraft, but does not try another value of Semantics.PlainProtobuf.
+// compileDraft is like CompileDraft, but does not try another value of legacy.Rules.PlainProtobuf.
 func (n Names) compileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.Warnings, spec.Problems) {
 	n.SQLTables = n.withVerifiedKey(ctx, draft)
 	q, problems := n.parse(draft, lower.BindTo(n.SQLTables))
@@ -25,10 +25,10 @@ func (n Names) compileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.
 	if fallback, ok := n.fallbackFor(q); ok && p == nil {
 		return n.compileFallback(ctx, draft, fallback)
 	}
-	if p != nil || q == nil || n.Keys != BestKeys || q.NeedsExactKeys || q.KeyWarnings() == nil {
+	if p != nil || q == nil || n.FixedKeys || n.FalseKeys || q.NeedsExactKeys || q.KeyWarnings() == nil {
 		return p, warnings, problems
 	}
-	n.Keys = Keys04
+	n.Rules = n.WithExactKeys(false)
 	if p, warnings, _ = n.compileDraft(ctx, draft); p == nil {
 		return nil, nil, problems
 	}
@@ -75,7 +75,7 @@ func (n Names) rewrite(q *Query) []*relation.Node {
 	stages := q.Tree()
 	// Filters are not pushed down if q reads other queries. Editing those can change the kinds of their fields, and with
 	// that which filters could be pushed.
-	if !n.KeepsFilters && !q.Optimized && q.Reads == nil && !n.As03() {
+	if !n.KeepsFilters && !q.Optimized && q.Reads == nil {
 		stages = relation.PushFilters(stages)
 	}
 	return relation.ShareScans(stages)
@@ -130,7 +130,7 @@ func (n Names) parse(draft spec.Draft, bind lower.Binder) (*Query, spec.Problems
 			return topic.Mirrored
 		}
 	}
-	return lower.Parse(draft, env, bind, n.As04())
+	return lower.Parse(draft, env, bind, n.Rules)
 }
 
 // Members documents the spec fields that belong to steps and sinks, in the order in which rows pass through the steps.

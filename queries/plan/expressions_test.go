@@ -8,6 +8,7 @@ import (
 
 	"leat/connectors"
 	"leat/internal/fault"
+	"leat/queries/legacy"
 	"leat/queries/spec"
 )
 
@@ -118,9 +119,9 @@ func TestSuspiciousTimeFormats(t *testing.T) {
 func TestSinkKeysKeepDialect(t *testing.T) {
 	t.Parallel()
 	q, _ := Parse([]byte(`{"name":"q","source":{"topic":"in"},"sink":{"topic":"out","key":"initcap('a-b')"}}`), nil)
-	for dialect, want := range map[Dialect]string{CurrentDialect: `"A-b"`, Dialect03: `"A-B"`} {
-		if sinks, problems := (Names{SinkKinds: connectors.SinkKinds(), Semantics: Semantics{Dialect: dialect}}).SinksOf(q); problems != nil || sinks[0].Key[0].Text != want {
-			t.Errorf("dialect %d: %+v, %s", dialect, sinks, problems)
+	for rules, want := range map[legacy.Rules]string{{}: `"A-b"`, {InitcapAtPunctuation: true}: `"A-B"`} {
+		if sinks, problems := (Names{SinkKinds: connectors.SinkKinds(), Semantics: Semantics{Rules: rules}}).SinksOf(q); problems != nil || sinks[0].Key[0].Text != want {
+			t.Errorf("dialect %+v: %+v, %s", rules, sinks, problems)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"leat/connectors"
+	"leat/queries/legacy"
 )
 
 const (
@@ -40,8 +41,12 @@ func TestFalseKeys(t *testing.T) {
 		{"", `"source":RECORDS,` + replacesID + `,"select":{"x":"key()"}`, "x", "x"},
 	} {
 		text := tablesOfKeys.Replace(`{"name":"q","with":{` + c.before + `"s":{` + c.stage + `}},"source":{"query":"s"}}`)
-		for rule, want := range map[KeyRule]string{BestKeys: c.exact, ExactKeys: c.exact, Keys04: c.of04} {
-			p, warnings, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds(), Semantics: Semantics{Keys: rule}}.Compile(t.Context(), []byte(text))
+		for rule, semantics := range []Semantics{{}, {FixedKeys: true}, {Rules: legacy.Rules{}.WithExactKeys(false)}} {
+			want := c.exact
+			if semantics.FalseKeys {
+				want = c.of04
+			}
+			p, warnings, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds(), Semantics: semantics}.Compile(t.Context(), []byte(text))
 			if p == nil {
 				t.Fatalf("%s: %s", text, problems)
 			}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/queries/legacy"
 	"leat/queries/relation"
 	"leat/queries/spec"
 )
@@ -111,26 +112,26 @@ func TestKeysOfOtherQueries(t *testing.T) {
 		{total, fullJoin, "right.(present)", ""},
 		{total, `"join":{"type":"full",` + sides + `}`, "", ""},
 	} {
-		names := Names{Topics: specTopics{}, Semantics: Semantics{Keys: Keys04}}
+		names := Names{Topics: specTopics{}, Semantics: Semantics{Rules: legacy.Rules{}.WithExactKeys(false)}}
 		writer, _, problems := names.Compile(t.Context(), []byte(tablesOfKeys.Replace(`{"name":"w",`+c.writer+`}`)))
 		if writer == nil {
 			t.Fatalf("%s: %s", c.writer, problems)
 		}
 		names.Others = spec.Pinned{writer.AsWriter()}
-		for rule, want := range map[KeyRule]string{BestKeys: c.exact, Keys04: c.of04} {
-			names.Keys = rule
+		for exact, want := range map[bool]string{true: c.exact, false: c.of04} {
+			names.Rules = names.WithExactKeys(exact)
 			p, warnings, problems := names.Compile(t.Context(), []byte(`{"name":"q",`+c.reader+`}`))
 			if p == nil {
 				t.Fatalf("%s: %s", c.reader, problems)
 			}
 			if got := rowsText(p.query.Rows); !strings.Contains(got, "by ["+want+"]") {
-				t.Errorf("%s over %s with rule %d: %s, want the key %s", c.reader, c.writer, rule, got, want)
+				t.Errorf("%s over %s with exact keys %t: %s, want the key %s", c.reader, c.writer, exact, got, want)
 			}
 			if strings.Contains(strings.Join(warnings, ""), "state=rebuild") != (want != c.exact) {
-				t.Errorf("%s over %s with rule %d: warnings %q", c.reader, c.writer, rule, warnings)
+				t.Errorf("%s over %s with exact keys %t: warnings %q", c.reader, c.writer, exact, warnings)
 			}
 			if fromKeys := p.Sources[0].resultKeys().Parts; (fromKeys != nil) != (want == "(id)") {
-				t.Errorf("%s over %s with rule %d: reads %v from the keys of records", c.reader, c.writer, rule, fromKeys)
+				t.Errorf("%s over %s with exact keys %t: reads %v from the keys of records", c.reader, c.writer, exact, fromKeys)
 			}
 		}
 	}

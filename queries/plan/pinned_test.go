@@ -14,6 +14,7 @@ import (
 	"leat/connectors"
 	"leat/internal/testenv"
 	"leat/log/bus"
+	"leat/queries/legacy"
 	"leat/queries/spec"
 )
 
@@ -86,10 +87,14 @@ func readPinned(t *testing.T) (queries []pinnedQuery) {
 
 // describe returns all that is pinned of a query.
 func (q *pinnedQuery) describe(ctx context.Context) string {
-	n := Names{Topics: everyTopic{}, SinkKinds: connectors.SinkKinds(), Others: q.Reads, Tables: q.Tables, Columns: q.Columns, Semantics: Semantics{Beside03: q.Beside03, Joins06: true}}
+	n := Names{Topics: everyTopic{}, SinkKinds: connectors.SinkKinds(), Others: q.Reads, Tables: q.Tables, Columns: q.Columns}
+	n.OrderedJoins, n.RecordKeyColumn = true, q.Beside03
 	if q.Release != "" {
-		n.Existing, n.Keys, n.KeepsFilters, n.StrictSessions = true, Keys04, !q.PushesFilters, q.Release == "0.2"
-		n.Dialect = map[string]Dialect{"0.2": Dialect02, "0.3": Dialect03}[q.Release]
+		stamp := legacy.Stamp{Release: q.Release, PushesFilters: q.PushesFilters, Beside03: q.Beside03, RecordsAfter06: true}
+		if q.Release != legacy.Release02 {
+			stamp.Sessions = legacy.CurrentSessions
+		}
+		n.Existing, n.Rules = true, stamp.Rules()
 	}
 	p, warnings, problems := n.Compile(ctx, q.Spec)
 	if p == nil {

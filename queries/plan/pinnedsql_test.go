@@ -15,6 +15,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/testenv"
+	"leat/queries/legacy"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 )
@@ -116,7 +117,7 @@ func (tables pinnedTables) compile(t *testing.T, version int, statement string) 
 	if !strings.HasPrefix(statement, "{") {
 		body = fmt.Appendf(nil, `{"name":"q","sql":%s}`, codecs.AppendJSONString(nil, statement))
 	}
-	p, _, problems := Names{Topics: everyTopic{}, SQLTables: pins, Existing: true, Semantics: Semantics{Joins06: true}}.Compile(t.Context(), body)
+	p, _, problems := Names{Topics: everyTopic{}, SQLTables: pins, Existing: true, Semantics: Semantics{Rules: legacy.Rules{OrderedJoins: true}}}.Compile(t.Context(), body)
 	if p == nil {
 		t.Fatalf("%s\nis refused: %s", statement, problems)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/queries/legacy"
 	"leat/queries/plan/explain"
 	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/plan/statecompat"
@@ -43,8 +44,8 @@ type Plan struct {
 	MaxStateBytes, MaxDiskBytes int64
 	// Notices are warnings about numbers in the spec that have another meaning in other languages.
 	Notices spec.Warnings
-	// ExactKeys is false if the plan was made with Keys04.
-	ExactKeys bool
+	// Legacy has the rules that the plan was made with.
+	Legacy legacy.Rules
 	lower.Traits
 
 	once    bool                       // see Once
@@ -93,7 +94,7 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 	p := &Plan{
 		Name: last.Name, Window: last.Window, Row: last.rows.RowType(), Sinks: sinks, stages: stages,
 		Changes: last.rows.IsTable(), ChangesEveryMs: last.EveryMs, Tables: last.rows.OverTables(),
-		ExactKeys: !last.names.As04(),
+		Legacy: last.names.Rules,
 	}
 	markAwaited(stages)
 	p.chooseArrival()

@@ -15,14 +15,14 @@ import (
 
 // sinkFit records during a compilation whether the sink can store these extra fields.
 type sinkFit struct {
-	optional     bool // the query has a sink, and fields that Semantics.PlainProtobuf can leave out
+	optional     bool // the query has a sink, and fields that PlainProtobuf can leave out
 	missingField bool // the sink's schema lacks a field for some part of the output rows
 }
 
-// CompileDraft is like Compile, for a query that may have no text. A new query gets Semantics.PlainProtobuf if its rows
+// CompileDraft is like Compile, for a query that may have no text. A new query gets PlainProtobuf if its rows
 // fit the sink only with that setting.
 func (n Names) CompileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.Warnings, spec.Problems) {
-	if n.Existing || n.Pins != nil || n.Records06 {
+	if n.Existing || n.Pins != nil || n.PlainProtobuf {
 		return n.compileDraft(ctx, draft)
 	}
 	n.fit = &sinkFit{}
@@ -43,7 +43,7 @@ func (n Names) CompileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.
 // queries, because that changes the value of the whole Any.
 func (n Names) bindProtobuf(ctx context.Context, q *Query) bound {
 	b := n.bind(ctx, q)
-	if n.Records06 || n.PlainProtobuf {
+	if n.PlainProtobuf {
 		return b
 	}
 	hasAny, hasExtensions := b.ProtobufFeatures()

@@ -64,7 +64,7 @@ func (n Names) compileFallback(
 	ctx context.Context, draft spec.Draft, fallback Names,
 ) (*Plan, spec.Warnings, spec.Problems) {
 	p, warnings, problems := fallback.compileDraft(ctx, draft)
-	if p == nil || n.Records06 || sqltable.PlanningOf(fallback.SQLTables).Planner != rules.Textual {
+	if p == nil || n.TextualSinkKeys || sqltable.PlanningOf(fallback.SQLTables).Planner != rules.Textual {
 		return p, warnings, problems
 	}
 	planning := sqltable.PlanningOf(n.SQLTables)

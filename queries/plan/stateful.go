@@ -100,10 +100,10 @@ func (p *Plan) statefulNodes() ([]statecompat.StatefulNode, error) {
 	return built.stateful, err
 }
 
-// StatefulNodes returns the list that a new version of a query stores, see Names.StatefulNodes. It is nil with Keys04,
-// because such a version numbers its operators by their position in the graph.
+// StatefulNodes returns the list that a new version of a query stores, see Names.StatefulNodes. It is nil with
+// legacy.Rules.PositionalState.
 func (p *Plan) StatefulNodes() []statecompat.StatefulNode {
-	if !p.ExactKeys {
+	if p.Legacy.PositionalState {
 		return nil
 	}
 	nodes, _ := p.statefulNodes() // a plan that cannot be built fails when it runs

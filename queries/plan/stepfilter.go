@@ -122,7 +122,7 @@ func (f *timedFilter) build(b *builder) error {
 		slices.Sort(c.Kept)
 	} else {
 		f.keepSourceColumns(p, &c)
-		if t := f.tableBefore(b); t != nil && b.plan.ExactKeys { // release 0.4 would misread references to its rows
+		if t := f.tableBefore(b); t != nil && !b.plan.Legacy.CopiesTimedRows {
 			c.Table = t
 		}
 	}

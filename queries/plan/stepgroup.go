@@ -187,7 +187,7 @@ func (g *groupStep) specs(b *builder) []aggregates.Spec {
 	for i, a := range g.aggregates {
 		a.Arg, a.By, a.Filter = b.layout.expr(a.Arg), b.layout.expr(a.By), b.layout.expr(a.Filter)
 		specs[i] = a.Spec()
-		specs[i].Quotient04 = !b.plan.ExactKeys
+		specs[i].ShortQuotient = b.plan.Legacy.ShortQuotients
 	}
 	return append(specs, g.writtenKeys(b.layout)...)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"leat/codecs"
+	"leat/queries/legacy"
 )
 
 // TestNestedFieldOfLagValue: a nested field of a lag value resolves correctly, whatever fields are added after it.
@@ -36,16 +37,16 @@ func TestNestedFieldOfLagValueAsKey(t *testing.T) {
 	t.Parallel()
 	const lag = `{"name":"q","source":{"topic":"orders"},"lag":{"by":"a","within":"1h","values":{"p":"b"}},`
 	for _, step := range []string{`"group_by":["p.c"],"window":{"tumbling":"1h"}}`, `"distinct":{"by":"p.c","within":"1h"},"select":{"a":"a"}}`} {
-		for rule, want := range map[KeyRule]string{ExactKeys: "a b lag p computed p.c", Keys04: "a b lag p"} {
-			p, warnings, problems := Names{Topics: specTopics{}, Semantics: Semantics{Keys: rule}}.Compile(t.Context(), []byte(lag+step))
+		for exact, want := range map[bool]string{true: "a b lag p computed p.c", false: "a b lag p"} {
+			p, warnings, problems := Names{Topics: specTopics{}, Semantics: Semantics{Rules: legacy.Rules{}.WithExactKeys(exact), FixedKeys: true}}.Compile(t.Context(), []byte(lag+step))
 			if p == nil {
 				t.Fatalf("%s: %s", step, problems)
 			}
 			if got := strings.Join(p.Columns(), " "); got != want {
-				t.Errorf("%s with rule %d: columns %s, want %s", step, rule, got, want)
+				t.Errorf("%s with exact keys %t: columns %s, want %s", step, exact, got, want)
 			}
-			if strings.Contains(strings.Join(warnings, ""), `stands for the whole value of "lag"`) != (rule == Keys04) {
-				t.Errorf("%s with rule %d: warnings %q", step, rule, warnings)
+			if strings.Contains(strings.Join(warnings, ""), `stands for the whole value of "lag"`) == exact {
+				t.Errorf("%s with exact keys %t: warnings %q", step, exact, warnings)
 			}
 		}
 	}

@@ -191,9 +191,8 @@ func (j *joinStep) operator(b *builder) dataflow.Operator {
 	}
 	if j.filter != nil {
 		filter := b.layout.expr(j.filter)
-		// Release 0.4 may run a plan without ExactKeys, and would misread table rows that are stored with ranks.
 		c.Condition = filter.Filter()
-		if j.Type.Filters() && (b.plan.ExactKeys || !p.rows.OverTables()) {
+		if j.Type.Filters() && (!b.plan.Legacy.UnrankedJoinRows || !p.rows.OverTables()) {
 			c.Comparison = comparisonOf(filter, c.Columns)
 		}
 	}
@@ -224,7 +223,7 @@ func (j *joinStep) operator(b *builder) dataflow.Operator {
 	}
 	c.OnArrival = j.onArrival && b.plan.PairsOnArrival
 	c.Unordered = !c.OnArrival && j.needsNoOrder(b)
-	c.Counts = !p.names.Joins06 && !b.plan.once
+	c.Counts = !p.names.OrderedJoins && !b.plan.once
 	left, right := partitions[i].Partitions, partitions[i+1].Partitions
 	c.Once, c.Table, c.Behind, c.RightBehind = j.Once, j.Table, i > 0 || left.Count == 0, right.Count == 0
 	if c.Behind {

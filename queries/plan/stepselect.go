@@ -231,7 +231,7 @@ func (p printable) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 // makeKeysPrintable wraps in printable each result field whose type could come from key() or decoded_key().
 func (o *resultStep) makeKeysPrintable(p *Plan, members []operators.Member) []operators.Member {
 	readsKeys := func(s Source) bool { return slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys) }
-	if o.names.Records06 || p.StaticTypes || !slices.ContainsFunc(p.Sources, readsKeys) {
+	if o.names.LossyKeyText || p.StaticTypes || !slices.ContainsFunc(p.Sources, readsKeys) {
 		return members
 	}
 	decodes := slices.ContainsFunc(p.Sources, func(s Source) bool { return s.DecodesKeys() })

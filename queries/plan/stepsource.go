@@ -95,7 +95,7 @@ func (s *sourceStep) layOutKeyAndFilter(names *Names) {
 			s.compared = append(s.compared, s.columns.expr(s.read.KeyValue(s.read.Key[i])).Key())
 		}
 	case s.read.OverTables():
-		s.layOutTable(names.As03() || names.Beside03)
+		s.layOutTable(names.RecordKeyColumn)
 	}
 	for _, n := range slices.Backward(rest) {
 		s.steps = append(s.steps, filterSteps(n, s.columns, s.number)...)
@@ -242,7 +242,8 @@ func (s *sourceStep) buildTimes(b *builder, partitions int) {
 	}
 	c := operators.EventTimeConfig{
 		Column: from.EventTime, Instants: from.Instants, DelayMs: from.WatermarkDelay(), MaxAheadMs: from.MaxAhead,
-		Partitions: b.total, CapsAhead: b.stage.names.As03(), MaxDelay: from.MaxDelay > 0, Appended: from.appended,
+		Partitions: b.total, CapsAhead: b.stage.names.CapsFutureTimes, MaxDelay: from.MaxDelay > 0,
+		Appended: from.appended,
 	}
 	times := operators.NewEventTime(c)
 	b.Times = append(b.Times, slices.Repeat([]*operators.EventTime{times}, partitions)...)

@@ -31,8 +31,8 @@ type table struct {
 	computed []computed // the columns in keys and compared that are expressions
 }
 
-// layOutTable lays out the relation.Scan of a table. as03 means that the state has the columns of release 0.3.
-func (s *sourceStep) layOutTable(as03 bool) {
+// layOutTable lays out the relation.Scan of a table. recordKeyColumn is that of legacy.Rules.
+func (s *sourceStep) layOutTable(recordKeyColumn bool) {
 	t := &table{number: s.number, key: s.read.Key}
 	if s.topic.Writer != nil {
 		s.field(codecs.MemberPath(rowformat.WholeIdentity))
@@ -51,7 +51,7 @@ func (s *sourceStep) layOutTable(as03 bool) {
 		}
 		t.compared = append(t.compared, column)
 	}
-	if as03 && !s.topic.Debezium && len(t.key) == 1 && t.key[0].IsField() {
+	if recordKeyColumn && !s.topic.Debezium && len(t.key) == 1 && t.key[0].IsField() {
 		// Nothing reads this column, but the stored rows have it.
 		s.parse(lower.RecordKey)
 	}
@@ -153,7 +153,7 @@ func (s *stage) records(source int) tables.Records {
 	r := tables.Records{
 		Topic: from.Topic, Paths: from.Paths, Op: -1, Rows: from.DecoderOf, Envelopes: from.EnvelopeDecoder,
 		KeyFormat: from.KeyFormat, Flat: !from.Debezium || from.Options != nil && from.Options.Flat,
-		Keys06: s.names.Records06,
+		LooseKeyNames: s.names.LooseKeyNames,
 	}
 	if r.OfSource = from.Described != nil; r.OfSource {
 		return r

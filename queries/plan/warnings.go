@@ -26,7 +26,7 @@ type WriterCheck interface{ lint.Writers }
 // warnings returns the warnings about a new plan, which describe behaviour that is valid but may be unexpected.
 func (n Names) warnings(ctx context.Context, p *Plan, parsed *Query, b bound) spec.Warnings {
 	warnings := slices.Clone(p.Notices)
-	if !p.ExactKeys {
+	if p.Legacy.FalseKeys {
 		warnings = append(warnings, parsed.KeyWarnings()...)
 	}
 	if text := p.MarkerWarning(); text != "" {

@@ -136,7 +136,7 @@ func (v *unionValues) field(path codecs.Path) (f unionField) {
 	} else {
 		f.Kinds = expr.KindAny
 	}
-	if !v.stages[0].settings.As04() {
+	if !v.stages[0].settings.Legacy.UntypedTimes {
 		f.castTimes(own)
 	}
 	v.fields.Store(key, f)

@@ -17,7 +17,7 @@ type Unnest struct {
 	KeepEmpty bool        // a row without elements passes once, too
 	// Checked refuses a field that the type of the elements lacks. Otherwise such a field is missing.
 	Checked bool
-	// Plain treats all values as plain JSON, even those that an envelope converts. Release 0.4 does so for stages.
+	// Plain treats all values as plain JSON, even those that an envelope converts. See legacy.Rules.PlainUnnest.
 	Plain bool
 	// Renumber is operators.UnnestConfig.Renumber. Stored state depends on it.
 	Renumber bool

@@ -12,6 +12,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/queries/legacy"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
 )
@@ -78,7 +79,7 @@ func checkTable(ctx context.Context, c *TableCase, keyed *keyedTally) (withdrawn
 			return false, err
 		}
 	}
-	compiled, _, problems := plan.Names{Topics: e, Semantics: plan.Semantics{Dialect: dialectFor(c)}}.Compile(ctx, c.JSON())
+	compiled, _, problems := plan.Names{Topics: e, Semantics: plan.Semantics{Rules: rulesFor(c)}}.Compile(ctx, c.JSON())
 	if err := problems.Fault(); err != nil {
 		return false, fmt.Errorf("%w: %w", errRefused, err)
 	}
@@ -127,13 +128,13 @@ func checkTable(ctx context.Context, c *TableCase, keyed *keyedTally) (withdrawn
 	return withdrawn, err
 }
 
-// dialectFor returns a dialect in which the oracle knows the result of a case. Behind an envelope, new queries compute
+// rulesFor returns rules with which the oracle knows the result of a case. Behind an envelope, new queries compute
 // with a value as Debezium may have sent it, such as an object as its text, where the oracle expects an error.
-func dialectFor(c *TableCase) plan.Dialect {
+func rulesFor(c *TableCase) legacy.Rules {
 	if c.Debezium && c.Fails() {
-		return plan.Dialect03
+		return legacy.Rules{RawDebeziumValues: true, RecordKeyColumn: true, KeepsFilters: true}
 	}
-	return plan.CurrentDialect
+	return legacy.Rules{}
 }
 
 // present has the rows that a result log leaves.

@@ -13,12 +13,12 @@ import (
 	"leat/codecs/formatstest"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/queries/legacy"
 	"leat/queries/manage"
 	"leat/queries/manage/status"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
-	"leat/queries/stored/catalogue"
 )
 
 // keyed is a record of the topic "in". An empty key is none.
@@ -118,7 +118,7 @@ func (c *tableCase) run(
 	m := start()
 	text := `{"name":"q","source":{"topic":"in","table":` + c.table + `}` + c.rest + `}`
 	if order == "stored by 0.3" {
-		m.storeSpec(catalogue.Release03, text)
+		m.storeSpec(legacy.Release03, text)
 	} else {
 		m.create(text)
 	}

@@ -9,6 +9,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/queries/legacy"
 	"leat/queries/manage"
 	"leat/queries/plan"
 	"leat/queries/querytest"
@@ -303,8 +304,8 @@ func TestAvroChanges(t *testing.T) {
 func TestTypesOfRelease03(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, nil)
-	for _, dialect := range []plan.Dialect{plan.Dialect03, plan.Dialect02} {
-		p, _, problems := plan.Names{Topics: b, Semantics: plan.Semantics{Dialect: dialect}}.Compile(t.Context(), []byte(`{"name":"q",`+changeTable+`}`))
+	for _, release := range []string{legacy.Release03, legacy.Release02} {
+		p, _, problems := plan.Names{Topics: b, Semantics: plan.Semantics{Rules: legacy.Stamp{Release: release}.Rules()}}.Compile(t.Context(), []byte(`{"name":"q",`+changeTable+`}`))
 		if p == nil {
 			t.Fatal(problems)
 		}

@@ -204,7 +204,7 @@ func TestQueriesOf06HaveDetailsOnlyWithoutState(t *testing.T) {
 	registry := formatstest.New()
 	registry.Put("in-value", "AVRO", avroRecordOf(tripFields))
 	names := plan.Names{Topics: querytest.Bus(t, nil), Formats: formats.New(registry), SinkKinds: connectors.SinkKinds()}
-	names.Records06 = true
+	names.NoDetailsInState = true
 	const sink = `,"sink":{"topic":"out","format":"avro"}`
 	for members, want := range map[string]bool{
 		`"source":{"topic":"in"}`:                                                                false,

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/queries/legacy"
 	"leat/queries/querytest"
-	"leat/queries/stored/catalogue"
 )
 
 // TestProduceTimeByRelease: the bare name keeps the meaning that it had in the release that stored the spec. The
@@ -24,20 +24,20 @@ func TestProduceTimeByRelease(t *testing.T) {
 		release, members string
 		want             []string
 	}{
-		{catalogue.Release02, plain, []string{`{"p":5}`, `{"p":null}`}},
-		{catalogue.Release03, plain, []string{`{"p":5}`, `{"p":70}`}},
-		{catalogue.CurrentRelease, plain, []string{`{"p":5}`, `{"p":70}`}},
-		{catalogue.Release02, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
-		{catalogue.Release03, tested, []string{`{"p":5,"none":false}`, `{"p":70,"none":false}`}},
-		{catalogue.CurrentRelease, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
-		{catalogue.CurrentRelease, `"source":{"topic":"in","filter":"not has(produce_time)"}`, []string{`{"id":2}`}},
-		{catalogue.CurrentRelease, `"source":{"topic":"in"},"filter":[{"field":"produce_time","op":"in","value":[1,null]}]`,
+		{legacy.Release02, plain, []string{`{"p":5}`, `{"p":null}`}},
+		{legacy.Release03, plain, []string{`{"p":5}`, `{"p":70}`}},
+		{legacy.CurrentRelease, plain, []string{`{"p":5}`, `{"p":70}`}},
+		{legacy.Release02, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
+		{legacy.Release03, tested, []string{`{"p":5,"none":false}`, `{"p":70,"none":false}`}},
+		{legacy.CurrentRelease, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
+		{legacy.CurrentRelease, `"source":{"topic":"in","filter":"not has(produce_time)"}`, []string{`{"id":2}`}},
+		{legacy.CurrentRelease, `"source":{"topic":"in"},"filter":[{"field":"produce_time","op":"in","value":[1,null]}]`,
 			[]string{`{"id":2}`}},
-		{catalogue.Release02, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
-		{catalogue.CurrentRelease, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
-		{catalogue.Release02, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":null,"t":70}`}},
-		{catalogue.CurrentRelease, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":70,"t":70}`}},
-		{catalogue.Release03, `"source":{"topic":"in","until":"end"},"group_by":[{"x":""}],"window":{"tumbling":100},` +
+		{legacy.Release02, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
+		{legacy.CurrentRelease, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
+		{legacy.Release02, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":null,"t":70}`}},
+		{legacy.CurrentRelease, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":70,"t":70}`}},
+		{legacy.Release03, `"source":{"topic":"in","until":"end"},"group_by":[{"x":""}],"window":{"tumbling":100},` +
 			`"aggregate":{"n":"count()"},"select":{"n":"n"}`, []string{`{"n":1}`, `{"n":1}`}},
 	} {
 		t.Run(c.release, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/legacy"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/querytest/fetchtest"
 	"leat/queries/results/view"
@@ -85,7 +86,7 @@ func TestPushedFilters(t *testing.T) {
 			b, random := tablesABC(t), rand.New(rand.NewPCG(seed, 0))
 			m := startManager(t, b, "one")
 			defer func() { m.stop() }()
-			m.storeSpec(catalogue.Release03, joinOfThree("q", c.first, c.second, c.filter))
+			m.storeSpec(legacy.Release03, joinOfThree("q", c.first, c.second, c.filter))
 			m.create(joinOfThree("new", c.first, c.second, c.filter))
 			if got, old := m.pushed("new"), m.pushed("q"); got != c.pushed || old != "" {
 				t.Errorf("%+v: pushed %q, and %q for release 0.3", c, got, old)
@@ -155,7 +156,7 @@ func (m *managed) storeBeside03(text string) {
 	m.t.Helper()
 	err := m.catalogue.Change(m.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		v := catalogue.Version{
-			ID: ids.Next(), Spec: []byte(text), Shard: m.bus.NewShard(""), Release: "0.4", Sessions: 1, Beside03: true,
+			ID: ids.Next(), Spec: []byte(text), Shard: m.bus.NewShard(""), Stamp: legacy.Stamp{Release: "0.4", Sessions: 1, Beside03: true},
 		}
 		return false, catalogue.Put(t, catalogue.Entry{Name: "q", Version: v})
 	})

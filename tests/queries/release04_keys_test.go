@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 
 	"leat/internal/howto"
+	"leat/queries/legacy"
 	"leat/queries/querytest"
-	"leat/queries/stored/catalogue"
 )
 
 // TestRebuildCorrectsFalseKey: a stored query keeps the key of release 0.4 until it is rebuilt with the same spec.
@@ -18,7 +18,7 @@ func TestRebuildCorrectsFalseKey(t *testing.T) {
 			`"with":{"s":{"source":{"topic":"in","table":{"key":"id"}},"select":{"id":"group"}}}}`
 		m := startManager(t, querytest.Bus(t, nil), "one")
 		defer m.stop()
-		m.storeSpec(catalogue.CurrentRelease, text)
+		m.storeSpec(legacy.CurrentRelease, text)
 		check := func(key string, warned bool) {
 			t.Helper()
 			q, err := m.catalogue.Find("q")
@@ -53,7 +53,7 @@ func TestReadersHaveUniqueKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, []string{`{"id":1,"a-b":1,"v":1}`, `{"id":2,"a-b":2,"v":2}`}), "one")
 		defer m.stop()
-		m.storeSpec(catalogue.CurrentRelease,
+		m.storeSpec(legacy.CurrentRelease,
 			named("q", `"source":{"topic":"in","table":{"key":"[\"a-b\"]"}},"select":{"x":"a-b","v":"v"}`))
 		m.create(named("w", tableIn+`,`+sumBy))
 		m.create(named("reader", `"source":{"query":"q"},"select":{"v":"v"}`))

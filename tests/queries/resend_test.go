@@ -11,6 +11,7 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/log/bus"
+	"leat/queries/legacy"
 	"leat/queries/manage"
 	"leat/queries/manage/change"
 	"leat/queries/querytest"
@@ -22,9 +23,9 @@ import (
 func (m *managed) storeSpec(release, text string) {
 	m.t.Helper()
 	err := m.catalogue.Change(m.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		v := catalogue.Version{ID: ids.Next(), Spec: json.RawMessage(text), Shard: m.bus.NewShard(""), Release: release}
-		if release != catalogue.Release02 {
-			v.Sessions = catalogue.CurrentSessions
+		v := catalogue.Version{ID: ids.Next(), Spec: json.RawMessage(text), Shard: m.bus.NewShard(""), Stamp: legacy.Stamp{Release: release}}
+		if release != legacy.Release02 {
+			v.Sessions = legacy.CurrentSessions
 		}
 		return false, catalogue.Put(t, catalogue.Entry{Name: "q", Version: v})
 	})
@@ -55,7 +56,7 @@ func TestResendIsNeverRefused(t *testing.T) {
 				}
 				m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 				m.stop()
-				m.storeSpec(catalogue.Release02, `{"name":"q",`+members+`}`)
+				m.storeSpec(legacy.Release02, `{"name":"q",`+members+`}`)
 				checkResend(t, m, members, reason)
 			})
 		})

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"leat/log/bus"
+	"leat/queries/legacy"
 	"leat/queries/results/view"
 	"leat/queries/source/store"
 	"leat/queries/stored/catalogue"
@@ -319,7 +320,7 @@ func (s *sourceScene) storeAs04(text string) {
 	s.check(s.catalogue.Change(s.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		return false, catalogue.Put(t, catalogue.Entry{Name: p.Name, Version: catalogue.Version{
 			ID: ids.Next(), Spec: json.RawMessage(text), Shard: s.bus.NewShard(""), Tables: p.SourceTables(), Reads: reads,
-			Release: catalogue.CurrentRelease, Sessions: catalogue.CurrentSessions,
+			Stamp: legacy.Stamp{Release: legacy.CurrentRelease, Sessions: legacy.CurrentSessions},
 		}})
 	}))
 }

@@ -41,7 +41,7 @@ func (t *writer) identify(ctx context.Context) error {
 		return nil
 	case t.version == 0:
 		t.saved.AddsKey = id.Partial
-		t.saved.HexKeys = t.saved.AddsKey && !t.Keys06
+		t.saved.HexKeys = t.saved.AddsKey && !t.LossyKeyText
 	}
 	t.identity, t.saved.Keyless = *id, id.Partial && !t.saved.AddsKey && id.InDeletions != nil
 	return nil

@@ -20,7 +20,7 @@ const (
 	Div
 	Mod
 	Pow
-	Div04 // Div as releases up to 0.4 compute it, see decimal.Number.Quo04
+	ShortDiv // Div with decimal.Number.ShortQuo
 )
 
 // String returns the operator as it is written.
@@ -57,7 +57,7 @@ func (op Operator) Apply(a, b codecs.Value) (codecs.Value, error) {
 	case op == Pow:
 	case exact:
 		return decimals(op, a, b)
-	case op != Div && op != Div04 && a.Kind != codecs.Float && b.Kind != codecs.Float:
+	case op != Div && op != ShortDiv && a.Kind != codecs.Float && b.Kind != codecs.Float:
 		return bigIntegers(op, a, b)
 	}
 	return floats(op, a.AsFloat(), b.AsFloat())
@@ -73,7 +73,7 @@ func decimals(op Operator, a, b codecs.Value) (codecs.Value, error) {
 	if err != nil {
 		return codecs.Value{}, err
 	}
-	if (op == Div || op == Div04 || op == Mod) && y.Sign() == 0 {
+	if (op == Div || op == ShortDiv || op == Mod) && y.Sign() == 0 {
 		return codecs.Value{}, errDivision
 	}
 	switch op {
@@ -85,8 +85,8 @@ func decimals(op Operator, a, b codecs.Value) (codecs.Value, error) {
 		x = x.Mul(y)
 	case Div:
 		x = x.Quo(y)
-	case Div04:
-		x = x.Quo04(y)
+	case ShortDiv:
+		x = x.ShortQuo(y)
 	default:
 		x = x.Rem(y)
 	}
@@ -140,7 +140,7 @@ func floats(op Operator, x, y float64) (codecs.Value, error) {
 		return finite(x - y)
 	case Mul:
 		return finite(x * y)
-	case Div, Div04, Mod:
+	case Div, ShortDiv, Mod:
 		if y == 0 {
 			return codecs.Value{}, errDivision
 		}

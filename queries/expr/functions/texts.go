@@ -13,6 +13,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
+	"leat/queries/legacy"
 )
 
 // Text functions count characters, which are Unicode code points.
@@ -61,9 +62,10 @@ var texts = []*Function{
 	{Name: "words", Args: []Arg{text("s")}, Result: KindArray, Type: listOfTexts, Eval: One(words),
 		Doc: "an array of the parts between white space"},
 	{Name: "initcap", Also: "capitalize proper", Args: []Arg{text("s")}, Result: KindText,
-		Eval:    initcap(unicode.IsSpace),
-		Earlier: initcap(func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }),
-		Doc:     "capitalizes the first letter of each word, and lowers the others"},
+		Eval:       initcap(unicode.IsSpace),
+		LegacyIf:   func(r legacy.Rules) bool { return r.InitcapAtPunctuation },
+		LegacyEval: initcap(func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }),
+		Doc:        "capitalizes the first letter of each word, and lowers the others"},
 	{Name: "indexOf", Also: "instr strpos locate position charindex",
 		Args: []Arg{text("s"), text("t"), integer("from").optional()}, Result: KindInt, Eval: Three(indexOf), Doc: found},
 	{Name: "lastIndexOf", Args: []Arg{text("s"), text("t")}, Result: KindInt, Eval: position(strings.LastIndex),

@@ -26,7 +26,7 @@ var timeFormats = []*Function{
 
 // pattern compiles the format of a call, which is its second argument, and warns about what is probably a mistake.
 func (c *Call) pattern(reading bool) (*timepattern.Pattern, error) {
-	p, err := timepattern.Compile(c.Args[1].Str, c.Earlier)
+	p, err := timepattern.Compile(c.Args[1].Str, c.Legacy.SimpleTimePatterns)
 	if err != nil {
 		return nil, err
 	}

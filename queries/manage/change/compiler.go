@@ -134,7 +134,7 @@ func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text
 	for _, writer := range monitor.WritersByEventTime(ctx, c.catalogue, p) {
 		w = append(w, names.WriterWarnings(ctx, writer)...)
 	}
-	return p, compact.Bytes(), append(w, c.catalogue.Warnings04(ctx, p)...), nil
+	return p, compact.Bytes(), append(w, c.catalogue.LegacyWarnings(ctx, p)...), nil
 }
 
 // versionOf returns the catalogue.Version to store for a spec. text is the compacted spec, and p is its plan. The
@@ -144,8 +144,7 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 		Spec: text, Zones: p.Zones(), SchemasOf: authz.SchemasOf(ctx), Reads: p.Reads(), Tables: p.SourceTables(),
 		StatefulNodes: p.StatefulNodes(), SQL: p.SQLPins(),
 	}
-	v.SetSemantics(p)
-	if v.KeySubjects, err = p.KeySubjects(ctx); err != nil {
+	if v.Stamp, err = p.Stamp(ctx); err != nil {
 		return v, err
 	}
 	v.LabelsSeen, err = c.labelsSeen(ctx, p)

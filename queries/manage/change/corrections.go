@@ -11,26 +11,25 @@ import (
 	"leat/queries/stored/catalogue"
 )
 
-// dependsOn04 reports whether version v still runs with the semantics of release 0.4, and would give different results
-// with the current rules for keys and arithmetic. newPlan is a freshly compiled plan for the spec of v.
-func dependsOn04(ctx context.Context, newPlan *plan.Plan, v *catalogue.Query) bool {
+// hasLegacyResults reports whether version v has false keys and the arithmetic that comes with them, and would give
+// different results without. newPlan is a freshly compiled plan for the spec of v.
+func hasLegacyResults(ctx context.Context, newPlan *plan.Plan, v *catalogue.Query) bool {
 	hasFalseKey := func(w spec.Writer) bool { return w.ExactKey != nil }
-	return v.Semantics().As04() && (v.KeyWarnings() != nil || slices.ContainsFunc(newPlan.Reads(), hasFalseKey) ||
-		newPlan.DiffersFrom04(ctx) != plan.Difference04{})
+	return v.Rules().FalseKeys && (v.KeyWarnings() != nil || slices.ContainsFunc(newPlan.Reads(), hasFalseKey) ||
+		newPlan.Arithmetic(ctx) != plan.Arithmetic{})
 }
 
-// corrects04 reports whether version v has results that depend on the semantics of release 0.4, and a rebuild with
-// newPlan would correct them.
-func corrects04(ctx context.Context, newPlan *plan.Plan, v *catalogue.Query) bool {
-	return newPlan.ExactKeys && dependsOn04(ctx, newPlan, v)
+// correctsResults reports whether version v has such results, and a rebuild with newPlan would correct them.
+func correctsResults(ctx context.Context, newPlan *plan.Plan, v *catalogue.Query) bool {
+	return !newPlan.Legacy.FalseKeys && hasLegacyResults(ctx, newPlan, v)
 }
 
-// retypedSince04 returns a warning for each result field that gains a date or time type when q is rebuilt. Such fields
-// had no logical type in release 0.4. Their expressions are unchanged, so consumers may not expect the new type.
-func retypedSince04(
+// retypedFields returns a warning for each result field that gains a date or time type when q is rebuilt. Such fields
+// have no logical type with UntypedTimes. Their expressions are unchanged, so consumers may not expect the new type.
+func retypedFields(
 	ctx context.Context, queries *catalogue.Catalogue, q *catalogue.Query, next *plan.Plan,
 ) (warnings spec.Warnings) {
-	if !corrects04(ctx, next, q) {
+	if !correctsResults(ctx, next, q) {
 		return nil
 	}
 	old, err := queries.Compile(ctx, q)

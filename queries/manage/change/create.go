@@ -154,7 +154,7 @@ func (s *Service) Validate(ctx context.Context, body []byte) (spec.Warnings, err
 		_, warnings, _, err := s.handleResend(ctx, resendCreate, body, &f)
 		return warnings, err
 	}
-	return append(warnings, s.catalogue.Warnings04(ctx, p)...), nil
+	return append(warnings, s.catalogue.LegacyWarnings(ctx, p)...), nil
 }
 
 // CompileSpec plans the spec of a new query. It stores nothing.

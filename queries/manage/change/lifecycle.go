@@ -135,7 +135,7 @@ func (s *Service) Restart(ctx context.Context, name string) error {
 		if err := s.compiler.refreshDependencies(authz.Unrestricted(ctx), q, &e.Version); err != nil {
 			return true, err
 		}
-		e.RestartSemantics()
+		e.Stamp = e.ForRestart()
 		e.ID, e.StateNumbers, e.Columns, e.Paused = ids.Next(), nil, nil, false
 		var err error
 		if e.Shard, err = s.placer.shardFor(ctx, name); err != nil {

@@ -55,7 +55,7 @@ func (s *Service) Rebuild(
 		}
 		building := s.rebuildOf(q)
 		builds := building != nil && isNext(building) && s.placer.onRequestedNode(ctx, building) &&
-			!corrects04(ctx, next, building)
+			!correctsResults(ctx, next, building)
 		if existing = builds && !s.statuses.HasFailed(building); existing {
 			return putText(t, q, body)
 		}
@@ -83,7 +83,7 @@ func (s *Service) Rebuild(
 				}
 				return q.Rebuild == nil && e.Text == q.Text, catalogue.Put(t, e)
 			}
-			losses = slices.Concat(s.losses.Warnings(q, built), retypedSince04(ctx, s.catalogue, q, next),
+			losses = slices.Concat(s.losses.Warnings(q, built), retypedFields(ctx, s.catalogue, q, next),
 				s.compiler.formerLabels(ctx, q, next))
 			if q.Paused {
 				losses = append(losses, "the query is paused, so the rebuild waits until it is resumed")
@@ -116,7 +116,7 @@ func (s *Service) reasonToKeep(ctx context.Context, q, newVersion *catalogue.Que
 	losses, lacksRecords := s.losses.WithReaders(q, newVersion)
 	// A different shard means that the caller asks to move the query, and is not merely resending its spec.
 	moves := newVersion.Shard != q.Shard
-	if len(losses) == 0 || moves && !lacksRecords || corrects04(ctx, newPlan, q) {
+	if len(losses) == 0 || moves && !lacksRecords || correctsResults(ctx, newPlan, q) {
 		return ""
 	}
 	if p, err := s.catalogue.Compile(ctx, q); err == nil && s.tablesHaveChanged(ctx, p) {

@@ -19,11 +19,10 @@ import (
 // successor returns a new version with the given ID and the spec of v. The fields that come from compiling the spec are
 // left for refreshDependencies to fill in.
 func successor(v *catalogue.Query, id string) *catalogue.Version {
-	next := &catalogue.Version{
+	return &catalogue.Version{
 		ID: id, Spec: v.Spec, Text: v.Text, Shard: v.Shard, SchemasOf: v.SchemasOf, LabelsSeen: v.LabelsSeen,
+		Stamp: v.ForRecomputation(),
 	}
-	next.InheritSemantics(&v.Version)
-	return next
 }
 
 // refreshDependencies compiles the spec of q against the current catalogue, and records the plan's dependencies in

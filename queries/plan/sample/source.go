@@ -28,7 +28,7 @@ type Source struct {
 	Topic    string
 	Format   codecs.Format     // nil = JSON without frames
 	Envelope bool              // the records have one
-	Options  *debezium.Options // how the values in the envelope are converted; nil = as in release 0.3
+	Options  *debezium.Options // how the values in the envelope are converted; nil = only decimals
 
 	Paths       []codecs.Path // the fields that the query reads
 	Copied      []codecs.Path // those that "select" passes on as they are

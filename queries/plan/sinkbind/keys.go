@@ -31,9 +31,9 @@ func bindKeptKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) bool {
 	}
 	scan, identifies := q.Rows.IdentifiedByRecordKey()
 	identifies = identifies && (q.Rows.Grouped || q.Rows.OverTables())
-	// With "group_by": ["key()"], the output has a field named "key()", so the sink key is ambiguous. Release 0.6 always
-	// chose the field. Newer queries may use the source record's key where that key identifies the row.
-	if slices.Contains(s.Members, key.Text) && (c.Records06 || !identifies || q.Outputs() != nil) {
+	// With "group_by": ["key()"], the output has a field named "key()", so the sink key is ambiguous. It means the source
+	// record's key where that key identifies the row.
+	if slices.Contains(s.Members, key.Text) && (c.Settings.Legacy.SinkKeyIsField || !identifies || q.Outputs() != nil) {
 		return false
 	}
 	topics, err := q.Rows.RecordTopics()

@@ -22,16 +22,16 @@ import (
 )
 
 // Config holds the environment and the compatibility settings for Bind. The fields without a comment are copied from
-// plan.Names and plan.Semantics, which document them.
+// plan.Names, which documents them.
 type Config struct {
-	Kinds               sink.Kinds // the kinds of sinks, used to parse the spec's field "sink"
-	Topics              bus.TopicReader
-	Formats             sink.Formats
-	Brokers             Brokers
-	Targets             TargetCheck // decides where the query may write; nil allows every target
-	Pins, SchemasOf     []string
-	Settings            expr.Settings // the settings for compiling the key expressions of sinks
-	Existing, Records06 bool
+	Kinds           sink.Kinds // the kinds of sinks, used to parse the spec's field "sink"
+	Topics          bus.TopicReader
+	Formats         sink.Formats
+	Brokers         Brokers
+	Targets         TargetCheck // decides where the query may write; nil allows every target
+	Pins, SchemasOf []string
+	Settings        expr.Settings // the settings for compiling the key expressions of sinks
+	Existing        bool
 	// NoteMissingField is an optional callback. missing is true if the sink's schema lacks a field that the output rows
 	// need. It is called only for SQL queries whose inputs have Protobuf extensions.
 	NoteMissingField func(missing bool)
@@ -67,7 +67,7 @@ func Bind(ctx context.Context, config Config, sources *sourcebind.Binding) Resul
 }
 
 // Parse returns the sinks of a query. Unlike Bind, it resolves only their keys, not their formats. It uses only
-// config.Kinds, config.Settings and config.Records06.
+// config.Kinds and config.Settings.
 func Parse(config Config, q *lower.Query) ([]sink.Sink, spec.Problems) {
 	r := &spec.Reader{Reporter: q.Reporter()}
 	return config.parseSinks(q, r), r.Problems()

@@ -40,7 +40,7 @@ func (b *binder) checkUniqueKey() {
 	for _, part := range needed {
 		switch {
 		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.covers(key, part) }):
-		case b.acceptedBy04(keys, identity[part]):
+		case b.acceptedByPath(keys, identity[part]):
 		case identity[part].Name == relation.UnionEntry:
 			b.Warnings = append(b.Warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
 				"of the union have rows with the same one, they replace and delete each other there", first.Text))
@@ -132,10 +132,9 @@ func (b *binder) preserves(c relation.Column) bool {
 	return c.IsField() && b.query.Rows.Selected().Reaches(c)
 }
 
-// acceptedBy04 reports whether the sink key includes column c by the looser rule of release 0.4. That release only
-// required a key field with the same path as c, even if a lookup had overwritten the column. Such a sink key stays
-// valid for compatibility, but acceptedBy04 adds a warning.
-func (b *binder) acceptedBy04(keys []spec.Field, c relation.Column) bool {
+// acceptedByPath reports whether the sink key has a field with the same path as column c, even if a lookup has
+// overwritten the column. Release 0.4 required no more, so such a sink key stays valid, but gets a warning.
+func (b *binder) acceptedByPath(keys []spec.Field, c relation.Column) bool {
 	same := func(key spec.Field) bool { return key.Expr == "" && c.IsField() && key.Path.Equal(c.Path) }
 	if b.query.Rows.Members != nil || !slices.ContainsFunc(keys, same) {
 		return false

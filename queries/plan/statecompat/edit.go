@@ -64,7 +64,7 @@ func keepsState(member string, old, next *Stage, hasSchema bool) bool {
 	case "results", "max_state_bytes", "max_disk_bytes":
 		return true
 	case "emit": // the emit interval may change, but not whether the query emits changes
-		return old.Rows.IsTable() == next.Rows.IsTable() && !addsPairsTo06(old, next)
+		return old.Rows.IsTable() == next.Rows.IsTable() && !addsPairsToOrdered(old, next)
 	case "having":
 		// A query that emits changes also stores the rows that passed "having", so that it can withdraw them.
 		return !old.Rows.IsTable()
@@ -134,8 +134,8 @@ func sameConversion(a, b *sourcebind.Source) bool {
 	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept && a.UnpacksAny == b.UnpacksAny
 }
 
-// addsPairsTo06 reports whether an edit asks a stream join to emit matches as soon as rows arrive, although the join
-// uses the state format of release 0.6. Such a join would ignore the request and wait for the watermark.
-func addsPairsTo06(old, next *Stage) bool {
-	return next.Joins06 && !next.Rows.IsTable() && next.AsksForEarlyPairs && !old.AsksForEarlyPairs
+// addsPairsToOrdered reports whether an edit asks a stream join to emit matches as soon as rows arrive, although the
+// query has legacy.Rules.OrderedJoins. Such a join would ignore the request and wait for the watermark.
+func addsPairsToOrdered(old, next *Stage) bool {
+	return next.OrderedJoins && !next.Rows.IsTable() && next.AsksForEarlyPairs && !old.AsksForEarlyPairs
 }

@@ -40,7 +40,7 @@ type Stage struct {
 	Ranking           *Ranking // the stage's top-N operator; nil if there is none
 	HasJoin           bool
 	AsksForEarlyPairs bool // the spec asks a join to emit matches on arrival, without waiting for the watermark
-	Joins06           bool // stream joins use the state format of release 0.6
+	OrderedJoins      bool // see legacy.Rules
 }
 
 // Ranking describes the top-N operator of a stage.

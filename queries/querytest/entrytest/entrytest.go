@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"leat/log/bus"
+	"leat/queries/legacy"
 	"leat/queries/manage"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
@@ -28,7 +29,8 @@ func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string,
 		Preview: func(ctx context.Context, draft spec.Draft) ([][]byte, error) { return m.Previews.SampleOf(ctx, draft) },
 	})
 	names := m.Changes.PlanNames(ctx)
-	names.Joins06, names.Records06 = true, true
+	stamp := legacy.Stamp{Release: "0.4", Sessions: 1, ExactKeys: true, PushesFilters: true}
+	names.Rules = stamp.Rules()
 	names.SQLTables = tables.Resolver(ctx, names)
 	if planner != 0 {
 		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner)
@@ -41,11 +43,11 @@ func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string,
 	if err != nil {
 		t.Fatal(err)
 	}
+	stamp.ExactKeys, stamp.PushesFilters = !p.Legacy.FalseKeys, p.PushesFilters()
 	e := catalogue.Entry{Name: p.Name, CreatedMs: c.Clock.Now().UnixMilli(), Claim: &catalogue.Claim{}}
 	e.Version = catalogue.Version{
 		Spec: []byte(text), Shard: fakebus.DataShard, Zones: p.Zones(), Reads: p.Reads(), Tables: p.SourceTables(),
-		StatefulNodes: p.StatefulNodes(), SQL: p.SQLPins(), Formats: formats,
-		Release: "0.4", Sessions: 1, ExactKeys: p.ExactKeys, PushesFilters: p.PushesFilters(),
+		StatefulNodes: p.StatefulNodes(), SQL: p.SQLPins(), Formats: formats, Stamp: stamp,
 	}
 	err = queries.Change(ctx, func(txn *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		e.ID = ids.Next()

@@ -367,7 +367,7 @@ func (s *Subscription) change(values []codecs.Value, row []byte) Change {
 		if !v.IsFinite() { // as null, it would be the key of another row
 			v = codecs.StringValue(fmt.Sprint(v.AsFloat()))
 		}
-		key = output.AppendKeyValue(key, v, s.query.Semantics().Records06)
+		key = output.AppendKeyValue(key, v, s.query.Rules().LossyKeyText)
 	}
 	if row != nil {
 		row = oneLine(output.Readable(row))

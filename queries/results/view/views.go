@@ -112,7 +112,7 @@ func (v *Views) View(ctx context.Context, name string, keys []string, windowStar
 	switch {
 	case err == nil:
 		row, empty, err = v.find(ctx, q, groups, windowStart)
-		if err == nil && row == nil && !q.Semantics().As04() { // release 0.4 groups times by their texts
+		if err == nil && row == nil && !q.Rules().UntypedTimes { // untyped times are grouped by their texts
 			row, err = v.findInOtherNotations(ctx, q, keys, windowStart, len(groups))
 		}
 	case windowStart == nil && isPartialKey(q.Parsed.Identity(), len(keys)):

@@ -55,7 +55,7 @@ func (b *binder) field(rows *relation.Node, f *spec.Field) relation.Output {
 		// A stored query with a single source continues to use the whole record, which is what the empty path stands for.
 		b.Invalid(f.At, "the expression for %q is empty", f.Text)
 	default:
-		o.Expr = b.read(rows, f.At, b.path04(rows, f))
+		o.Expr = b.read(rows, f.At, b.pathOrWholeLag(rows, f))
 	}
 	b.noteTimes(o.Expr.Tree.Key())
 	return o

@@ -11,21 +11,21 @@ import (
 	"leat/queries/spec"
 )
 
-// Release 0.4 takes a member of "select" for a part of the key if its expression is spelled like that part. The member
-// may have other values, for example after a lookup has replaced the field. Such a member is a false key. The state of
-// a query depends on its keys, so a stored query keeps its false keys until it is rebuilt.
+// With legacy.Rules.FalseKeys, a field of "select" is taken for a part of the key if its expression is spelled like
+// that part. The field may have other values, for example after a lookup has replaced it. Such a field is a false
+// key. The state of a query depends on its keys, so a stored query keeps its false keys until it is rebuilt.
 
-// mistakes04 are the differences between the keys of a stage and those that it has in release 0.4.
-type mistakes04 struct {
-	falseKeys     []string          // the members that 0.4 takes for parts of the key
+// keyMistakes are the differences between the exact keys of a stage and those that legacy.Rules can give it.
+type keyMistakes struct {
+	falseKeys     []string          // the fields that FalseKeys takes for parts of the key
 	ExactKey      []relation.Column // the key without them; nil unless the stage has them in its key
 	readsFalseKey bool              // it stands for another query that has some
-	wholeValues   []string          // the paths that 0.4 takes for the value of "lag" that they lead into
+	wholeValues   []string          // the paths that WholeLagValues takes for the value of "lag" that they lead into
 	lacksPresent  bool              // its full join needs relation.Join.Present
 }
 
-// nameKey04 finds the key that release 0.4 gives the output of "select", and uses it if the query has these keys.
-func (b *binder) nameKey04() {
+// findFalseKeys finds the key that FalseKeys gives the output of "select", and uses it if the query has that rule.
+func (b *binder) findFalseKeys() {
 	q, in, project := b.stage, b.rows.Inputs[0], b.rows.Op.(relation.Project)
 	var written []spec.Field // the expressions of "select", with their paths if they are fields
 	for i := 0; in.Key != nil && i < len(q.Select); i++ {
@@ -34,7 +34,7 @@ func (b *binder) nameKey04() {
 	}
 	var key []relation.Column
 	for _, part := range in.Key {
-		switch at := q.spelling04(written, part); {
+		switch at := q.spelledLike(written, part); {
 		case at >= 0:
 			if value := project.Outputs[at].Expr; value.Tree != nil && !value.Yields(part) {
 				q.falseKeys = append(q.falseKeys, q.Select[at].Name)
@@ -47,7 +47,7 @@ func (b *binder) nameKey04() {
 		}
 		key = append(key, part)
 	}
-	if !b.Settings.As04() {
+	if !b.Settings.Legacy.FalseKeys {
 		return
 	}
 	if q.falseKeys != nil {
@@ -56,8 +56,8 @@ func (b *binder) nameKey04() {
 	b.rows.Key = key
 }
 
-// spelling04 returns the index of the first field that is spelled like a column, or -1.
-func (q *Query) spelling04(fields []spec.Field, c relation.Column) int {
+// spelledLike returns the index of the first field that is spelled like a column, or -1.
+func (q *Query) spelledLike(fields []spec.Field, c relation.Column) int {
 	is := func(f spec.Field, c *relation.Column) bool {
 		return f.Text == c.Name || f.Path.Equal(c.Path) && c.IsField()
 	}
@@ -65,8 +65,8 @@ func (q *Query) spelling04(fields []spec.Field, c relation.Column) int {
 	return slices.IndexFunc(fields, func(f spec.Field) bool { return is(f, &c) || hasLeft && is(f, &inLeft) })
 }
 
-// operand04 returns the column of the key that one side of a pair in "on" is spelled like, or else the zero ID.
-func operand04(rows *relation.Node, f spec.Field) (id relation.ColumnID) {
+// spelledKeyColumn returns the column of the key that one side of a pair in "on" is spelled like, or else the zero ID.
+func spelledKeyColumn(rows *relation.Node, f spec.Field) (id relation.ColumnID) {
 	for _, c := range rows.Key {
 		if c.IsField() && f.Expr == "" && c.Path.Equal(f.Path) || !c.IsField() && f.Expr == c.Name {
 			return c.ID
@@ -75,14 +75,14 @@ func operand04(rows *relation.Node, f spec.Field) (id relation.ColumnID) {
 	return id
 }
 
-// path04 returns the path of a field by which rows are grouped or compared. If the path leads into a value of "lag",
-// release 0.4 takes all of that value.
-func (b *binder) path04(rows *relation.Node, f *spec.Field) codecs.Path {
+// pathOrWholeLag returns the path of a field by which rows are grouped or compared. If the path leads into a value of
+// "lag", WholeLagValues takes all of that value.
+func (b *binder) pathOrWholeLag(rows *relation.Node, f *spec.Field) codecs.Path {
 	whole, _, isPart := rows.Scope().Around(f.Path)
 	if isPart {
 		b.stage.wholeValues = append(b.stage.wholeValues, f.Text)
 	}
-	if isPart && b.Settings.As04() {
+	if isPart && b.Settings.Legacy.WholeLagValues {
 		return whole
 	}
 	return f.Path
@@ -91,8 +91,8 @@ func (b *binder) path04(rows *relation.Node, f *spec.Field) codecs.Path {
 // mayHaveNullKey is relation.Properties.NullableKey for a writer, whose description release 0.4 may have stored.
 func mayHaveNullKey(w *spec.Writer) bool { return w.NullableKey || w.Grouped && !w.Windowed }
 
-// findLostRows04 sets lacksPresent. Release 0.4 assumes that the keys of other queries are never null.
-func (q *Query) findLostRows04() {
+// findLostRows sets lacksPresent. It is for queries with NonNullWriterKeys.
+func (q *Query) findLostRows() {
 	if !slices.ContainsFunc(q.Reads, func(w spec.Writer) bool { return mayHaveNullKey(&w) }) {
 		return
 	}
@@ -102,9 +102,9 @@ func (q *Query) findLostRows04() {
 	}
 }
 
-// omitsPresent04 reports whether the join with a source has no relation.Join.Present although its keys may be null. A
-// join with the single row of another query has none in release 0.4, and needs none unless it has a condition.
-func (q *Query) omitsPresent04(source int, j *spec.Join) bool {
+// omitsPresent reports whether the join with a source has no relation.Join.Present although its keys may be null. A
+// join with the single row of another query needs none unless it has a condition, and stored state has none.
+func (q *Query) omitsPresent(source int, j *spec.Join) bool {
 	readsQuery := func(s *spec.Source) bool { return len(s.From) == 1 && s.From[0].Writer() != nil && !s.Newest }
 	return j.Unkeyed && j.Filter == nil && (readsQuery(&q.Sources[source]) || source == 1 && readsQuery(&q.Sources[0]))
 }
@@ -133,7 +133,7 @@ func (e exactWriters) Writer(name, reader string) (*spec.Writer, error) {
 	return w, err
 }
 
-// KeyWarnings returns the warnings for a query that runs with the keys of release 0.4.
+// KeyWarnings returns the warnings for a query that runs with FalseKeys.
 func (q *Query) KeyWarnings() (warnings spec.Warnings) {
 	for _, stage := range q.All {
 		of := "the query"

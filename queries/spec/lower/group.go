@@ -86,7 +86,7 @@ func (b *binder) aggregate(a *spec.Aggregate, s expr.Scope, retracts bool) expr.
 	b.noteArrayCalls(b.rows, bound.Arg, true)
 	b.noteArrayCalls(b.rows, bound.By, true)
 	b.stage.Divides = b.stage.Divides || bound.Fn == "avg" && bound.Arg.HasDecimals()
-	if b.stage.ByValue == "" && bound.TimesDifferFrom04() {
+	if b.stage.ByValue == "" && bound.NeedsTimeTypes() {
 		b.stage.ByValue = bound.String()
 	}
 	bound.AdaptToChanges()

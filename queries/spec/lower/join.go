@@ -89,18 +89,18 @@ func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Jo
 		for side, rows := range sides {
 			values[side] = b.identifier(rows, &pair[side])
 			values[side].ID, _ = values[side].Expr.Column()
-			if b.Settings.As04() {
-				values[side].ID = operand04(rows, pair[side])
+			if b.Settings.Legacy.FalseKeys {
+				values[side].ID = spelledKeyColumn(rows, pair[side])
 			}
 		}
 		b.decodeKeys(sides, pair, &values)
-		if !b.Settings.As06() {
+		if !b.Settings.Legacy.Base64Bytes {
 			values[0].Expr.Tree, values[1].Expr.Tree = expr.ComparableBytes(values[0].Expr.Tree, values[1].Expr.Tree)
 		}
 		op.On = append(op.On, values)
 		b.comparePair(source, j.As, pair, values)
 	}
-	if !b.stage.omitsPresent04(source, j) {
+	if !b.stage.omitsPresent(source, j) {
 		present := relation.NewHidden(relation.Present)
 		present.ID = sides[1].Resolve(present.Path)
 		op.Present = new(present.In(j.As))

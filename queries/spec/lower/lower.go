@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"leat/queries/expr"
+	"leat/queries/legacy"
 	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/sql"
@@ -36,7 +37,7 @@ type Query struct {
 	Unequal  spec.Warnings // about pairs in "on" that are never equal
 	Expected Expected
 	Divides  bool   // the stage has a quotient or an average of decimals
-	ByValue  string // its first expression in which release 0.4 treats times differently; "" if there is none
+	ByValue  string // its first expression that needs the types of its times; "" if there is none
 
 	planned   []*relation.Node // the stages of Statement before Rows
 	read      []sql.Use        // its tables, in the order of these stages
@@ -45,7 +46,7 @@ type Query struct {
 
 	keyTooBig     bool
 	usesStoredKey bool // its rows may have the text of key() under another name
-	mistakes04
+	keyMistakes
 }
 
 // Catalog knows the topics that a query reads.
@@ -57,19 +58,18 @@ type Catalog interface {
 
 // Options say how a spec is lowered.
 type Options struct {
-	// Settings with Arithmetic04 also select the keys of release 0.4, see falsekeys.go.
 	Settings expr.Settings
 	Catalog  Catalog // nil if nothing is known about records
 	// Existing is set for a stored query. An older release may have accepted what is now refused.
 	Existing bool
 }
 
-// Parse makes the query of a draft, and lowers it without types. It sets Steps, Rows and SQL of env. The query is
-// nil only if the text is SQL or not a JSON object.
-func Parse(draft spec.Draft, env spec.Environment, bind Binder, as04 bool) (*Query, spec.Problems) {
-	o := Options{Settings: expr.Settings{Arithmetic04: as04}}
+// Parse makes the query of a draft, and lowers it without types. It sets Steps, Rows and SQL of env. Of the rules, only
+// those of legacy.Rules.WithExactKeys apply. The query is nil only if the text is SQL or not a JSON object.
+func Parse(draft spec.Draft, env spec.Environment, bind Binder, rules legacy.Rules) (*Query, spec.Problems) {
+	o := Options{Settings: expr.Settings{Legacy: legacy.Rules{}.WithExactKeys(!rules.FalseKeys)}}
 	env.Steps, env.Rows = readHere(), newLowering(o, nil)
-	if env.Others != nil && !as04 {
+	if env.Others != nil && !rules.FalseKeys {
 		env.Others = exactWriters{env.Others}
 	}
 	l := newLowering(o, nil)
@@ -87,8 +87,8 @@ func Parse(draft spec.Draft, env spec.Environment, bind Binder, as04 bool) (*Que
 		report.AddSQL(q.SQL, q.unplanned)
 	case q.Statement != nil && !q.Flawed:
 		q.orderSources()
-	case as04:
-		q.findLostRows04()
+	case rules.NonNullWriterKeys:
+		q.findLostRows()
 	}
 	for _, stage := range q.All {
 		if stage.keyTooBig {

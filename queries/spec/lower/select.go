@@ -30,7 +30,7 @@ var selectKind = kind{
 			b.apply(relation.Labels{Drop: relation.Column.IsSynonym})
 		}
 		b.apply(op)
-		b.nameKey04()
+		b.findFalseKeys()
 	},
 }
 

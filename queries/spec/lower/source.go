@@ -104,7 +104,8 @@ func (b *binder) scan(i int, in *Input) *relation.Node {
 	scan.From, scan.Shared, scan.Table = in.From, s.Shared, s.Table != nil
 	in.record, in.enveloped = scan.Record, in.fields.Envelope != nil && in.fields.Envelope.Direct
 	if w := s.Writer; w != nil {
-		scan.Members, scan.OneRow, scan.NullableKey = w.Members, w.OneRow, mayHaveNullKey(w) && !b.Settings.As04()
+		scan.Members, scan.OneRow = w.Members, w.OneRow
+		scan.NullableKey = mayHaveNullKey(w) && !b.Settings.Legacy.NonNullWriterKeys
 		scan.Key, b.stage.readsFalseKey = b.keyOfWriter(relation.New(scan), w), w.ExactKey != nil
 	} else {
 		scan.Topic = s.Topic

@@ -8,7 +8,7 @@ import (
 
 // noteTimes sets Query.ByValue if the results of an expression, which may be nil, depend on the types of its times.
 func (b *binder) noteTimes(e *expr.Expr) {
-	if b.stage.ByValue == "" && e.TimesDifferFrom04() {
+	if b.stage.ByValue == "" && e.NeedsTimeTypes() {
 		b.stage.ByValue = e.String()
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"leat/codecs"
-	"leat/codecs/recordkey"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/legacy"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/plan/statecompat"
@@ -57,8 +57,8 @@ type Version struct {
 	// order than those of Spec.
 	Text  string `json:"text,omitempty"`
 	Shard uint64 `json:"shard"` // of its logs and checkpoint
-	// StatefulNodes lists its operators with state, see Plan.StatefulNodes. An edit does not change it. It is only written
-	// together with ExactKeys.
+	// StatefulNodes lists its operators with state, see Plan.StatefulNodes. An edit does not change it. It is not written
+	// with legacy.Rules.PositionalState.
 	StatefulNodes []statecompat.StatefulNode `json:"stateful_nodes,omitempty"`
 	// StateNumbers is passed on as engine.Config.StateNumbers. It is set by the first edit of a version without
 	// StatefulNodes.
@@ -80,31 +80,8 @@ type Version struct {
 	// LabelsSeen says which changes of enums are older than the strings in the spec. A rebuild that the user has not asked
 	// for keeps it.
 	LabelsSeen plan.LabelsSeen `json:"labels_seen,omitempty"`
-	// Sessions selects the rule for a row that is behind the watermark but within an open session. With 0, as in
-	// releases 0.1 and 0.2, the row is late. With 1 it is added to the session.
-	Sessions int `json:"sessions,omitempty"`
-	// Release names the release whose meaning of specs the version keeps; see Semantics. Release 0.3 and older ones do not
-	// write it.
-	Release string `json:"release,omitempty"`
-	// PushesFilters means that its joins store only the rows that may pass the filter after them. It is never set together
-	// with Beside03.
-	PushesFilters bool `json:"pushes_filters,omitempty"`
-	// Beside03 means that the version was created by release 0.4 or 0.5 while a node of release 0.3 could run it. Its
-	// rows then have the columns that 0.3 had in the state.
-	Beside03 bool `json:"beside_03,omitempty"`
-	// ExactKeys is plan.Plan.ExactKeys. Release 0.4 and older ones do not write it, and it is not set while one of their
-	// nodes could run the version. Without it, the version has the keys and the arithmetic of release 0.4.
-	ExactKeys bool `json:"exact_keys,omitempty"`
-	// JoinsAfter06 is plan.Plan.HasJoinsAfter06. It is not set while a node of release 0.6 could run the version.
-	JoinsAfter06 bool `json:"joins_after_06,omitempty"`
-	// RecordsAfter06 is the negation of plan.Semantics.Records06. It is not set while a node of release 0.6 could run the
-	// version.
-	RecordsAfter06 bool `json:"records_after_06,omitempty"`
-	// KeySchemas is plan.Plan.KeySchemas. It is set only together with RecordsAfter06.
-	KeySchemas []string `json:"key_schemas,omitempty"`
-	// KeySubjects and PlainProtobuf are those of plan.Semantics, and also need RecordsAfter06.
-	KeySubjects   map[string]recordkey.Subjects `json:"key_subjects,omitempty"`
-	PlainProtobuf bool                          `json:"plain_protobuf,omitempty"`
+	// Stamp selects the rules of earlier releases that the version keeps.
+	legacy.Stamp
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`
@@ -114,6 +91,13 @@ type Version struct {
 	// Sweep says whether the keys that only this version has written are still in its sink. It is absent in the current
 	// version, and in those that release 0.3 or an older one has replaced.
 	Sweep SweepState `json:"sweep,omitempty"`
+}
+
+// Semantics returns what the plan of the version keeps from its creation.
+func (v *Version) Semantics() plan.Semantics {
+	return plan.Semantics{
+		Rules: v.Rules(), FixedKeys: true, KeySchemas: append([]string{}, v.KeySchemas...), KeySubjects: v.KeySubjects,
+	}
 }
 
 // WithSpecOf returns the version with the members that an edit changes taken from another one.

@@ -10,15 +10,23 @@ import (
 	"leat/queries/spec"
 )
 
-// Warnings04 returns warnings about results of p that still follow the rules of release 0.4. It covers the cases that
-// depend on types or on upstream queries. Query.KeyWarnings has the others.
-func (c *Catalogue) Warnings04(ctx context.Context, p *plan.Plan) (warnings spec.Warnings) {
+// KeyWarnings returns a warning for each false key that the version runs with, see legacy.Rules.FalseKeys.
+func (q *Query) KeyWarnings() []string {
+	if !q.Rules().FalseKeys || q.Parsed == nil {
+		return nil
+	}
+	return q.Parsed.KeyWarnings()
+}
+
+// LegacyWarnings returns warnings about results of p that are wrong because of false keys, untyped times or short
+// quotients. It covers the cases that depend on types or on upstream queries. Query.KeyWarnings has the others.
+func (c *Catalogue) LegacyWarnings(ctx context.Context, p *plan.Plan) (warnings spec.Warnings) {
 	warn := func(query, format string, args ...any) {
 		warnings = append(warnings, fmt.Sprintf(`as in release 0.4, %s: %s corrects that`,
 			fmt.Sprintf(format, args...), howto.RebuildQuery.For(query)))
 	}
-	if !p.ExactKeys {
-		if d := p.DiffersFrom04(ctx); d.Times != "" {
+	if p.Legacy.UntypedTimes {
+		if d := p.Arithmetic(ctx); d.Times != "" {
 			warn(p.Name, "the query treats the times in %s as texts", d.Times)
 		} else if d.Divides {
 			warn(p.Name, "a small quotient or average of decimals loses significant digits")
@@ -32,7 +40,7 @@ func (c *Catalogue) Warnings04(ctx context.Context, p *plan.Plan) (warnings spec
 			continue
 		}
 		seen[w.Name], pending = true, append(pending, v.Reads...)
-		if !v.Semantics().As04() {
+		if rules := v.Rules(); !rules.FalseKeys && !rules.UntypedTimes {
 			continue
 		}
 		// If w has ExactKey, the reader either uses the corrected key or has its own warning about it.
@@ -47,7 +55,7 @@ func (c *Catalogue) Warnings04(ctx context.Context, p *plan.Plan) (warnings spec
 		if err != nil { // its own status says so
 			continue
 		}
-		if d := writer.DiffersFrom04(ctx); d.Times != "" {
+		if d := writer.Arithmetic(ctx); d.Times != "" {
 			warn(w.Name, "query %q, whose results this one depends on, treats the times in %s as texts", w.Name, d.Times)
 		}
 	}

@@ -107,7 +107,7 @@ func Parse(e Entry, kinds sink.Kinds) *Query {
 	q.Parsed, q.Sinks = parsed, sinks
 	for i := range q.Sinks {
 		q.Sinks[i].SetPins(e.Formats[min(len(parsed.Topics()), len(e.Formats)):])
-		if q.Sinks[i].Topic != "" && names.As03() { // up to release 0.3, a null key is left out
+		if q.Sinks[i].Topic != "" && names.OmitsNullSinkKeys {
 			q.Sinks[i].AllKeys = false
 		}
 	}

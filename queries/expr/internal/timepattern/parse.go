@@ -173,7 +173,7 @@ func (r *reading) number(it *item) bool {
 		return false
 	case negative:
 		v = -v
-	case it.isYear() && it.count == 2 && r.release03 && v >= 69:
+	case it.isYear() && it.count == 2 && r.simple && v >= 69:
 		v += 1900
 	case it.isYear() && it.count == 2:
 		v += 2000

@@ -10,10 +10,9 @@ import (
 
 // Pattern is a compiled pattern. It is immutable.
 type Pattern struct {
-	items []item
-	has   [fields]bool // the fields that occur in it
-	// release03 keeps two rules of release 0.3: brackets are plain text, and the years 69 to 99 lie before 2000.
-	release03 bool
+	items  []item
+	has    [fields]bool // the fields that occur in it
+	simple bool         // see Compile
 }
 
 // item is a part of a pattern.
@@ -44,9 +43,10 @@ const (
 	zone     // its identifier or its short name
 )
 
-// Compile parses a pattern. release03 is for queries that release 0.3 stored.
-func Compile(pattern string, release03 bool) (*Pattern, error) {
-	c := compiler{Pattern: &Pattern{release03: release03}, rest: pattern}
+// Compile parses a pattern. If simple is true, brackets are plain text, the two-digit years 69 to 99 lie before 2000,
+// a text without a date is in the year 0, and weekdays are not checked.
+func Compile(pattern string, simple bool) (*Pattern, error) {
+	c := compiler{Pattern: &Pattern{simple: simple}, rest: pattern}
 	var err error
 	if c.items, err = c.list(0); err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (c *compiler) list(depth int) (items []item, err error) {
 			it, err = c.letters()
 		case first == '\'':
 			it.text, err = c.quoted()
-		case first == '[' && !c.release03:
+		case first == '[' && !c.simple:
 			c.rest, it.kind = c.rest[1:], section
 			it.inside, err = c.list(depth + 1)
 		case first == ']' && depth > 0:

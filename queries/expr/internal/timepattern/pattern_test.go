@@ -10,9 +10,9 @@ import (
 	"leat/codecs"
 )
 
-func compiled(t *testing.T, pattern, zone string, release03 bool) (*Pattern, *time.Location) {
+func compiled(t *testing.T, pattern, zone string, simple bool) (*Pattern, *time.Location) {
 	t.Helper()
-	p, err := Compile(pattern, release03)
+	p, err := Compile(pattern, simple)
 	if err != nil {
 		t.Fatalf("%s: %v", pattern, err)
 	}

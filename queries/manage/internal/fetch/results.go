@@ -56,7 +56,7 @@ func (f *Fetcher) Rows(
 		return rows, err
 	}
 	rows.Run, rows.Changes = cmp.Or(q.Run, q.ID), s.Changes && of == output.Results
-	rows.Keys06 = q.Semantics().Records06
+	rows.LossyKeyText = q.Rules().LossyKeyText
 	for _, p := range s.Partitions {
 		if p.Holds {
 			rows.Watermark = p.Watermark

@@ -59,7 +59,7 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 		DeadLetters: r.query.ID, RunShard: r.query.Shard, FirstName: v.FirstName,
 		Spaces: u.config.Spaces, Driver: u.Driver(&to.Target), Name: v.Name,
 		Patience: &sink.Patience{}, Clock: u.node.Clock,
-		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, Keys06: v.Semantics().Records06,
+		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, LossyKeyText: v.Rules().LossyKeyText,
 		Query: sinkQuery{u, s}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,
 		Healthy: func() { r.monitor.SinkWorks(to) },
 		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },

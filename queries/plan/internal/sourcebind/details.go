@@ -26,11 +26,11 @@ func (b *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.For
 	return b.Formats.Source(b.ctx, *q)
 }
 
-// allowsDetails reports whether decoded values may carry a codecs.Detail. Release 0.6 cannot read state with such
-// values, so a query that must stay compatible with that release gets them only if it is stateless.
+// allowsDetails reports whether decoded values may carry a codecs.Detail.
 func (b *Binding) allowsDetails() bool {
 	q := b.parsed
-	return !b.Records06 || !q.HasStages() && !q.Rows.OverTables() && !slices.ContainsFunc(q.Rows.Chain(), mayHaveState)
+	return !b.Settings.Legacy.NoDetailsInState ||
+		!q.HasStages() && !q.Rows.OverTables() && !slices.ContainsFunc(q.Rows.Chain(), mayHaveState)
 }
 
 func mayHaveState(n *relation.Node) bool {

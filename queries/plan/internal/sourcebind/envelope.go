@@ -12,10 +12,10 @@ import (
 )
 
 // envelopeOptions returns the options for converting the column values in a source's change data capture events. It
-// returns nil if the source has no such events, or if the query must decode them as release 0.3 did.
+// returns nil if the source has no such events, or if legacy.Rules.RawDebeziumValues applies to them.
 func (b *Binding) envelopeOptions(s *spec.Source) *debezium.Options {
-	knownTo03 := s.Table != nil && s.Envelope == spec.EnvelopeDebezium && s.At.Member("envelope") == nil
-	if s.Envelope == "" || knownTo03 && b.As03 {
+	isImplied := s.Table != nil && s.Envelope == spec.EnvelopeDebezium && s.At.Member("envelope") == nil
+	if s.Envelope == "" || isImplied && b.Settings.Legacy.RawDebeziumValues {
 		return nil
 	}
 	o := &debezium.Options{Flat: s.Envelope == spec.EnvelopeConnect, Stream: s.Table == nil}

@@ -39,18 +39,10 @@ type Config struct {
 	Pins, SchemasOf        []string
 	PresentTypes, Existing bool
 
-	// The compatibility settings that keep an existing query's behaviour across releases. These fields are copied from
-	// plan.Semantics, which documents them in full.
-	Settings expr.Settings
-	// As03 keeps the behaviour of release 0.3 for a table whose spec names no "envelope": the values in its Debezium
-	// change events are not converted.
-	As03 bool
-	// Records06 keeps the way in which release 0.6 decoded records. Protobuf message types are not inferred, Protobuf
-	// extensions are ignored, the schema ID in any record key is trusted, and queries with state get no codecs.Detail.
-	Records06     bool
-	PlainProtobuf bool
-	KeySchemas    []string
-	KeySubjects   map[string]recordkey.Subjects
+	// What an existing query keeps. These fields come from plan.Semantics, which documents them.
+	Settings    expr.Settings
+	KeySchemas  []string
+	KeySubjects map[string]recordkey.Subjects
 
 	// Details determines whether the decoders keep extra information about values (codecs.Detail), such as the
 	// sub-millisecond digits of timestamps.
