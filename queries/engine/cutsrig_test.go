@@ -41,7 +41,7 @@ type bankRig struct {
 	feeds     *feeds.Cache
 	writers   spec.Pinned       // the queries so far
 	described spec.PinnedTables // topics whose records have the types of a table
-	aligns    bool              // all nodes have moments
+	aligns    bool              // the job aligns its inputs at moments
 	adapt     func(*Job)        // called with each job that is started from now on; may be nil
 
 	onRead atomic.Pointer[func()] // called once, before the next read of a table

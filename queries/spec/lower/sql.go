@@ -66,8 +66,8 @@ func (q *Query) PlannerWarning() string {
 		return ""
 	}
 	return fmt.Sprintf(`query %q keeps the plan of release 0.5, which ignores event_time_unit: windows take seconds and `+
-		`other units for milliseconds, and joins and window functions keep all rows; when all nodes have a later `+
-		`release, %s corrects that`, q.Name, howto.RebuildQuery.For(q.Name))
+		`other units for milliseconds, and joins and window functions keep all rows; %s corrects that`,
+		q.Name, howto.RebuildQuery.For(q.Name))
 }
 
 // addSources gives the query a source for each table. bound may be nil.

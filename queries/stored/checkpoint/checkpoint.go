@@ -46,7 +46,7 @@ type Checkpoint struct {
 	// before the first round has ended.
 	Whole *log.Offset `json:"whole,omitempty"`
 	// WithoutSource means that the query has Whole although it reads no table of a source, directly or through another
-	// query. It is only written once all nodes have moments, and so are the next three.
+	// query. Releases up to 0.5 write neither it nor the next three.
 	WithoutSource bool `json:"without_source,omitempty"`
 	// Inputs has the topics of Sources if the query is in step: its results at the end of a round follow from the offsets
 	// of its inputs alone.
