@@ -28,7 +28,7 @@ const (
 	// maxRedirects is the maximum number of redirects per attempt. The leader may change while the client follows them.
 	maxRedirects = 5
 	// forwardAfter is the number of redirects after which the client asks the node to forward the write. Nodes can send
-	// a request back and forth: in release 0.3, making a topic compacted needs the leaders of several shards.
+	// a request back and forth while they disagree about the leader.
 	forwardAfter = 2
 
 	firstPause, longestPause = 20 * time.Millisecond, time.Second

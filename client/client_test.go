@@ -238,7 +238,7 @@ func TestRedirects(t *testing.T) {
 	}
 }
 
-// TestRedirectsBackAndForth: two nodes of release 0.3 each lead one of the shards that a compacted topic needs.
+// TestRedirectsBackAndForth: two nodes each take the other for the leader.
 func TestRedirectsBackAndForth(t *testing.T) {
 	t.Parallel()
 	var nodes [2]string

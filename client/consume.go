@@ -30,8 +30,7 @@ type Fetch struct {
 	Wait      time.Duration // how long to wait for a record if there is none
 	Times     bool          // return the append time of every record, not only of those with headers
 	// Decode makes the node decode Avro and Protobuf, so that Record.Value is JSON unless Record.Reason is set. A key
-	// with a registered schema becomes JSON too. The value of a tombstone is empty. Nodes before release 0.7 refuse the
-	// request.
+	// with a registered schema becomes JSON too. The value of a tombstone is empty.
 	Decode bool
 }
 

@@ -39,7 +39,7 @@ type ApplyOptions struct {
 	AllowLoss bool   // changes may delete records, and rebuilds may lose rows
 	// Wait is how long the node waits for rebuilds, and for sources that are behind before it refuses the files.
 	Wait time.Duration
-	// FromNow applies a changed query to new records only, if its state fits. It needs release 0.7.
+	// FromNow applies a changed query to new records only, if its state fits.
 	FromNow bool
 }
 

@@ -23,7 +23,7 @@ type ProduceOptions struct {
 	Repartition    bool              // ignore the partitions in envelopes, as for a topic with another number of them
 	Mode           string            // sealed or rocket, see docs/http/topics.md; "" = the default of the node
 	// Subject, as SUBJECT or SUBJECT:VERSION, makes the node encode the values with a registered schema. They have to be
-	// rows in JSON, or CSV with a header. Nodes before release 0.7 refuse the request.
+	// rows in JSON, or CSV with a header.
 	Subject string
 	Message string // of a Protobuf schema; "" = the first
 	Text    bool   // the lines are meant as they are, so the node does not warn if they look like CSV with a header

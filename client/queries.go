@@ -20,7 +20,7 @@ type Queries struct {
 func (c *Client) Queries() Queries { return Queries{client: c} }
 
 // On returns queries whose Create, Rebuild and Restart put a query on the node with a name. With "", the cluster
-// chooses. Nodes of release 0.5 or earlier ignore the name.
+// chooses.
 func (q Queries) On(node string) Queries {
 	q.node = node
 	return q
@@ -45,8 +45,7 @@ type Accepted struct {
 	Answer
 	Name     string   `json:"name"`
 	Warnings []string `json:"warnings"`
-	// Rebuilding says whether Rebuild has started or continued a rebuild. It is nil for other calls, and from nodes of
-	// release 0.5 or earlier.
+	// Rebuilding says whether Rebuild has started or continued a rebuild. It is nil for other calls.
 	Rebuilding *bool `json:"rebuilding,omitempty"`
 }
 
@@ -87,7 +86,7 @@ type Query struct {
 	Answer
 	Name       string    `json:"name"`
 	State      string    `json:"state"` // running, paused, completed or failed
-	Node       string    `json:"node"`  // that runs it; "" while there is none, and from release 0.5 or earlier
+	Node       string    `json:"node"`  // that runs it; "" while there is none
 	Rows       RowCounts `json:"rows"`
 	Partitions []struct {
 		Topic     string `json:"topic"`
@@ -330,7 +329,7 @@ func (q Queries) Rows(ctx context.Context, name, log string, offset int64, limit
 }
 
 // Changes is like Rows for the results. If Query.Changes is true, each row has three more members: _op is "upsert" or
-// "delete", _offset is its offset, and _key is the same text in all changes of a row. Nodes of release 0.4 refuse it.
+// "delete", _offset is its offset, and _key is the same text in all changes of a row.
 func (q Queries) Changes(ctx context.Context, name string, offset int64, limit int) (Rows, error) {
 	return q.rows(ctx, Path("queries", name, Results), url.Values{"mark": {"1"}}, offset, limit)
 }

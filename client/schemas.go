@@ -125,7 +125,7 @@ type SchemaFile struct {
 }
 
 // RegisterFiles is like Register, for a schema file and the files that it imports. The node registers all or none of
-// them. Nodes before release 0.7 refuse the call.
+// them.
 func (s Schemas) RegisterFiles(ctx context.Context, subject string, file SchemaFile,
 	imports ...SchemaFile) (done Schema, err error) {
 	return call[Schema](ctx, s.client, newForm(Path("subjects", subject, "versions"), file, imports))

@@ -27,7 +27,6 @@ type DeclaredColumn struct {
 }
 
 // DeclaredColumns returns the columns that CREATE TABLE has declared for a topic, with the names that its records have.
-// Nodes of release 0.5 answer with the status 404.
 func (c *Client) DeclaredColumns(ctx context.Context, topic string) ([]DeclaredColumn, error) {
 	found, err := get[struct{ Columns []DeclaredColumn }](ctx, c, Path("broker", "topics", topic, "columns"), nil)
 	return found.Columns, err

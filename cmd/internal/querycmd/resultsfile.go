@@ -46,13 +46,10 @@ func (r rowRange) writeTo(ctx context.Context, s *cli.Session, queries client.Qu
 		return err
 	}
 	first.noteRebuild(s, &status)
-	latest := fmt.Sprintf(`"leat query view %s --to FILE" writes only the latest row of each key or group`, query)
-	switch {
-	case status.Changes:
-		s.Warn("the rows of the query change, so the file has every change: of the rows with the same _key, the one " +
-			`with the greatest _offset counts, unless its _op is "delete"; ` + latest)
-	case status.Table && status.Now == nil: // the node runs release 0.4, whose results lack change fields such as _op
-		s.Warn("the rows of the query change, so the file also has rows that were replaced or deleted; " + latest)
+	if status.Changes {
+		s.Warn(fmt.Sprintf("the rows of the query change, so the file has every change: of the rows with the same _key, "+
+			`the one with the greatest _offset counts, unless its _op is "delete"; `+
+			`"leat query view %s --to FILE" writes only the latest row of each key or group`, query))
 	}
 	return s.Print(map[string]any{"ok": true, "file": name, "rows": written, "next_offset": r.offset},
 		output.Line("%s to %s", output.Plural(written, "row"), name))
@@ -89,8 +86,8 @@ func (r *rowRange) each(s *cli.Session, read func(offset int64, limit int) (clie
 	return nil
 }
 
-// resultType returns the type of the results of a query. It is nil if the node has an older release, or can no longer
-// plan the query, for example because its topic is gone.
+// resultType returns the type of the results of a query. It is nil if the node can no longer plan the query, for
+// example because its topic is gone.
 func resultType(ctx context.Context, queries client.Queries, query string) (*codecs.Type, error) {
 	text, err := queries.Plan(ctx, query, "types")
 	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Status < http.StatusInternalServerError {

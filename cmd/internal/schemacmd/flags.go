@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -140,8 +138,7 @@ func (l *localSchema) register(ctx context.Context, c client.Schemas, subject st
 	if l.imports == nil {
 		return c.Register(ctx, subject, l.Definition)
 	}
-	done, err := c.RegisterFiles(ctx, subject, l.file(), l.imports...)
-	return done, adviseOnImports(err)
+	return c.RegisterFiles(ctx, subject, l.file(), l.imports...)
 }
 
 func (l *localSchema) check(
@@ -150,16 +147,5 @@ func (l *localSchema) check(
 	if l.imports == nil {
 		return c.Check(ctx, subject, version, l.Definition)
 	}
-	result, err := c.CheckFiles(ctx, subject, version, l.file(), l.imports...)
-	return result, adviseOnImports(err)
-}
-
-// adviseOnImports adds advice to the error of an older node, which cannot parse the multipart form that carries
-// imports.
-func adviseOnImports(err error) error {
-	if refusal, ok := errors.AsType[*client.Error](err); !ok || refusal.Status != http.StatusBadRequest {
-		return err
-	}
-	return fmt.Errorf("%w\n  a node before release 0.7 takes no imports: register each one, and name it with --reference",
-		err)
+	return c.CheckFiles(ctx, subject, version, l.file(), l.imports...)
 }

@@ -2,9 +2,7 @@ package topiccmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"sync"
 
 	"leat/client"
@@ -30,9 +28,6 @@ func newDeclaredColumns(ctx context.Context, c *client.Client, topic string) *de
 		ctx, cancel := cli.GraceContext(ctx)
 		defer cancel()
 		columns, err := c.DeclaredColumns(ctx, topic)
-		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusNotFound {
-			return nil, nil // Leat 0.5 servers have no endpoint for declared columns
-		}
 		if err != nil {
 			return nil, fmt.Errorf("read the declared columns of %q: %w", topic, err)
 		}
