@@ -112,7 +112,7 @@ type ClusterState struct {
 	BrokenLinks  []BrokenLink `json:"broken_links,omitempty"`
 	Backups      *BackupState `json:"backups,omitempty"` // absent unless this node makes backups on a schedule
 	Memory       *MemoryState `json:"memory,omitempty"`  // of this node; absent if it knows no limit
-	// ClusterVersion is absent in the answers of release 0.6 and earlier, and until a new node knows the version.
+	// ClusterVersion is absent until a new node knows the version.
 	ClusterVersion *ClusterVersion `json:"cluster_version,omitempty"`
 }
 

@@ -8,14 +8,14 @@ import (
 )
 
 func TestClusterVersionNamesWhoHoldsItBack(t *testing.T) {
-	v := clusterVersion(feature.Status{Active: feature.V05, Supported: feature.V07, HeldBackBy: []feature.Member{
-		{ID: "b", Reachable: true, Supported: feature.V06}, {ID: "c"},
+	v := clusterVersion(feature.Status{Active: feature.V07, Supported: feature.V08, HeldBackBy: []feature.Member{
+		{ID: "b", Reachable: true, Supported: feature.V07}, {ID: "c"},
 	}})
-	const want = `{"active":"0.5","supported":"0.7","held_back_by":[{"node":"b","supported":"0.6"},{"node":"c","supported":null}]}`
+	const want = `{"active":"0.7","supported":"0.8","held_back_by":[{"node":"b","supported":"0.7"},{"node":"c","supported":null}]}`
 	if got, err := json.Marshal(v); err != nil || string(got) != want {
 		t.Errorf("got %s, %v", got, err)
 	}
-	if got := v.String(); got != "0.5; 0.7 is held back by node b (release 0.6), node c (not reachable)" {
+	if got := v.String(); got != "0.7; 0.8 is held back by node b (release 0.7), node c (not reachable)" {
 		t.Errorf("got %q", got)
 	}
 }

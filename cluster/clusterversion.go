@@ -36,8 +36,8 @@ func (a *Admin) VersionStatus() feature.Status {
 	return s
 }
 
-// versionMetadata implements version.Metadata with an Admin that does not forward writes.
-type versionMetadata struct{ admin *Admin }
+// versionMetadata implements version.Metadata with an Admin that does not forward writes, and one that does.
+type versionMetadata struct{ admin, forwarding *Admin }
 
 func (m versionMetadata) IsFounded() bool {
 	_, founded := m.admin.PublicID()
@@ -51,5 +51,10 @@ func (m versionMetadata) ListVersion(ctx context.Context) (uint64, error) {
 
 func (m versionMetadata) Transact(ctx context.Context, t bus.Txn) error {
 	_, err := m.admin.documents.transact(ctx, t, false)
+	return err
+}
+
+func (m versionMetadata) Forward(ctx context.Context, t bus.Txn) error {
+	_, err := m.forwarding.documents.transact(ctx, t, false)
 	return err
 }

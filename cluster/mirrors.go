@@ -9,7 +9,6 @@ import (
 	"leat/cluster/retention"
 	"leat/cluster/state"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -18,9 +17,6 @@ import (
 func (t *Topics) CreateMirror(ctx context.Context, name string, partitions int32, policy bus.Retention) error {
 	if have := t.shards.Topic(name); have != nil && have.Mirrored {
 		return t.openPartitions(ctx, have)
-	}
-	if err := t.version.Require(ctx, feature.KafkaConnectors); err != nil {
-		return err
 	}
 	if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
 		return err

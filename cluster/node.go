@@ -181,7 +181,7 @@ func (n *Node) tasks() []func(context.Context) {
 	return append(tasks,
 		func(ctx context.Context) { n.control.Reconfigure(ctx, memberStore{n.Admin}) },
 		func(ctx context.Context) { n.control.Fill(ctx, memberStore{n.Forwarding.Admin}, n.Filler) },
-		func(ctx context.Context) { n.version.Run(ctx, versionMetadata{n.Admin}, c.Logger) },
+		func(ctx context.Context) { n.version.Run(ctx, versionMetadata{n.Admin, n.Forwarding.Admin}, c.Logger) },
 		n.control.Rebalance, n.followMembers, n.Leaders.logChanges, n.Leaders.replaceExitedLeaders,
 		func(ctx context.Context) { n.comparison.Run(ctx, c.CompareEvery) },
 		n.maintenance.RemoveLateSnapshots, n.Freezes.Run, n.guard.Run, n.peers.SaveLedger,

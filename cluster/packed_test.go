@@ -83,7 +83,8 @@ func testPackedBatches(t *testing.T) {
 		g.wantValues(0, "moving", p, want)
 		r.wantPacked(t, "moving", p, deleted)
 	}
-	frames, err := r.Topics.readRemote("moving", 1, reads.Records{From: 3, MaxBytes: 1, Unpacked: true})
+	read := reads.Records{From: 3, MaxBytes: 1, Unpacked: true, Isolation: reads.ReadCommitted}
+	frames, err := r.Topics.readRemote("moving", 1, read)
 	c := frames.Records(3)
 	if err != nil || frames.Packed() {
 		t.Errorf("a read for another node: %v", err)

@@ -18,7 +18,7 @@ func testRemoteReadsReleaseMemory(t *testing.T) {
 		contents := follower.shards.Get(firstDataShard).Reader
 		contents.SetLacking(true)
 		defer contents.SetLacking(false)
-		_, err := follower.Topics.readRemote("orders", 0, reads.Records{MaxBytes: 1 << 20})
+		_, err := follower.Topics.readRemote("orders", 0, reads.Records{MaxBytes: 1 << 20, Isolation: reads.ReadCommitted})
 		return err
 	})
 	for _, c := range g.configs {

@@ -127,7 +127,6 @@ func (s *rpcService) Read(r *reads.Request, a *shards.ReadReply) error {
 type CutMade struct {
 	ID, Index            uint64
 	LogTimeMs, SizeBytes int64
-	Renews               bool // always true; otherwise a caller of release 0.5 would not renew the snapshot's lease
 	Refusal              raftfault.Refusal
 }
 
@@ -144,7 +143,7 @@ func (s *rpcService) Cut(p *routing.Entry, made *CutMade) error {
 		made.Refusal = raftfault.RefusalOf(err)
 		return nil
 	}
-	*made = CutMade{Index: cut.Index(), LogTimeMs: cut.LogTimeMs(), SizeBytes: cut.SizeBytes(), Renews: true}
+	*made = CutMade{Index: cut.Index(), LogTimeMs: cut.LogTimeMs(), SizeBytes: cut.SizeBytes()}
 	made.ID = s.node.backups.cuts.Add(cut)
 	return nil
 }
@@ -213,8 +212,7 @@ func (s *rpcService) Mark(m *Mark, done *Marked) (err error) {
 	return nil
 }
 
-// AwaitAt relays a call of Await for a node whose direct link to the target is down. Nodes of release 0.6 and earlier
-// lack this method, but are never chosen as a relay, because they send no links.Report.
+// AwaitAt relays a call of Await for a node whose direct link to the target is down.
 func (s *rpcService) AwaitAt(p *routing.EntryAt, applied *bool) error {
 	if !s.node.life.serving.Load() {
 		return errNotServing
@@ -233,7 +231,7 @@ func (s *rpcService) Pin(c *moments.PinCall, _ *bool) error {
 }
 
 // PinAndReport is like Pin, and also returns the highest log time that the jobs of this node may have seen before the
-// pin arrived. Releases 0.5 and 0.6 do not support this call.
+// pin arrived.
 func (s *rpcService) PinAndReport(c *moments.PinCall, seenMs *int64) error {
 	s.node.Moments.Receive(c)
 	if s.node.life.serving.Load() { // a node that is not serving runs no jobs

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"time"
 
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -20,14 +19,13 @@ const (
 // first use. Unlike PublicID, the seed survives a restore from a backup, so the SCRAM keys that a connection pooler has
 // cached stay valid.
 //
-// It returns "" while the version of the cluster lacks feature.ScramSeed. It also does so if the seed
-// cannot be stored, so that clients can log in without a majority.
+// It returns "" if the seed cannot be stored, so that clients can log in without a majority.
 func (a *Admin) ScramSeed(ctx context.Context) string {
 	meta := a.shards.Meta()
 	if d, found := meta.Store.Doc(scramSeedKey); found {
 		return string(d.Value)
 	}
-	if meta.Leader().ID == 0 || !a.Version().Has(feature.ScramSeed) {
+	if meta.Leader().ID == 0 {
 		return ""
 	}
 	// The callers are not authenticated yet, so they share one write. After an error the next login tries again.

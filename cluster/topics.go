@@ -24,7 +24,6 @@ import (
 	"leat/cluster/version"
 	"leat/internal/arrival"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/readscope"
 	"leat/log/bus"
 )
@@ -362,9 +361,6 @@ func (t *Topics) DeleteTopicByID(ctx context.Context, id uint64) error {
 		return bus.OwnedError(topic.Name, bus.NoMirrorDeletion)
 	case topic.Owned:
 		return bus.OwnedError(topic.Name, bus.NoDeletion)
-	}
-	if err := t.version.Require(ctx, feature.TopicIDs); err != nil {
-		return fmt.Errorf("delete topic %q: %w", topic.Name, err)
 	}
 	return t.deleteWith(ctx, topic.Name, func(*state.Topic) error { return nil }, func(dst []byte) []byte {
 		return proposal.EncodeDeleteTopicByID(dst, id)

@@ -17,6 +17,16 @@ import (
 	"leat/log/bus"
 )
 
+const (
+	// v06 is the version that a cluster of release 0.6 has stored.
+	v06 feature.Version = 47
+	// vNext is the version of a future release.
+	vNext = feature.Latest + 1
+)
+
+// newest stands for a feature of this release.
+var newest = feature.Feature{Since: feature.Latest, Name: "teleportation"}
+
 // startAt starts a cluster of one node for each version. A node with version 0 is late, and is not started.
 func startAt(t *testing.T, versions ...feature.Version) *group {
 	t.Helper()
@@ -75,10 +85,16 @@ func (g *group) wantHeldBack(want string) {
 
 // storeVersion overwrites the stored version, and waits until the running nodes have applied that.
 func (g *group) storeVersion(v feature.Version) {
+	time.Sleep(2 * members.PollEvery) // a node that has just started would replace a version below feature.Oldest
 	g.do(bus.MetaShard, func(n *running) error {
 		_, err := n.Transact(within(g.t, testenv.Patience), bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{version.Doc(v)}})
 		return err
 	})
+	g.wantStored(v)
+}
+
+// wantStored waits until the running nodes have a version in their metadata.
+func (g *group) wantStored(v feature.Version) {
 	for _, n := range g.nodes {
 		testenv.Eventually(g.t, "the version is applied", func() bool { return n == nil || n.version.Stored() == v })
 	}
@@ -86,14 +102,14 @@ func (g *group) storeVersion(v feature.Version) {
 
 func TestFirstVersion(t *testing.T) {
 	t.Parallel()
-	const v5, v6, v7 = feature.V05, feature.V06, feature.V07
+	const oldest, latest = feature.Oldest, feature.Latest
 	for name, c := range map[string]struct {
 		founders []feature.Version
 		want     feature.Version
 	}{
-		"a late founder": {[]feature.Version{v7, v7, 0}, v7},
-		"mixed":          {[]feature.Version{v7, v6, v5}, v5},
-		"mixed and late": {[]feature.Version{v7, v6, 0}, v6},
+		"a late founder": {[]feature.Version{latest, latest, 0}, latest},
+		"mixed":          {[]feature.Version{vNext, latest, oldest}, oldest},
+		"mixed and late": {[]feature.Version{vNext, latest, 0}, latest},
 	} {
 		runVirtual(t, name, func(t *testing.T) { startAt(t, c.founders...).wantVersion(c.want) })
 	}
@@ -115,14 +131,14 @@ func testNoVersionBeforeFirstMajority(t *testing.T) {
 
 func TestVersionOfRestoredBackup(t *testing.T) { virtual(t, testVersionOfRestoredBackup) }
 func testVersionOfRestoredBackup(t *testing.T) {
-	file := startAt(t, feature.V06, feature.V06, 0).anyNode().backUp(t)
+	file := startAt(t, feature.Oldest, feature.Oldest, 0).anyNode().backUp(t)
 	if got := start(t, Config{Dir: t.TempDir(), Restore: file}).Admin.Version(); got != feature.Latest {
 		t.Errorf("a single node has version %s", got)
 	}
 	g := newGroup(t, 3, func(c *Config) { c.Restore = file })
 	g.startAt(feature.Latest, feature.Latest, 0)
 	g.wantVersion(feature.Latest)
-	_, err := Open(t.Context(), Config{Dir: t.TempDir(), Restore: file, supported: feature.V05})
+	_, err := Open(t.Context(), Config{Dir: t.TempDir(), Restore: file, supported: feature.Oldest - 1})
 	wantFault(t, err, fault.Unsupported, "unknown_format")
 }
 
@@ -130,48 +146,42 @@ func testVersionOfRestoredBackup(t *testing.T) {
 // back until the last one is upgraded.
 func TestVersionIsRaised(t *testing.T) { virtual(t, testVersionIsRaised) }
 func testVersionIsRaised(t *testing.T) {
-	g := startAt(t, feature.V07, feature.V07, feature.V05)
-	g.wantVersion(feature.V05)
-	g.wantHeldBack("[{c true 0.5}]")
+	g := startAt(t, vNext, vNext, feature.Oldest)
+	g.wantVersion(feature.Oldest)
+	g.wantHeldBack("[{c true 0.7}]")
 	a := g.nodes[0]
-	_, err := a.Locks.Lock(t.Context(), bus.Topic{}, []int32{0})
-	wantFault(t, err, fault.Unavailable, "not_ready")
-	if a.Moments.HasMoments(t.Context()) {
-		t.Error("version 0.5 has moments")
-	}
+	wantFault(t, a.version.Require(t.Context(), newest), fault.Unavailable, "not_ready")
 
 	g.stop(1)
-	g.restartAt(2, feature.V07)
-	g.wantVersion(feature.V05)
-	g.startAt(0, feature.V06, 0)
-	g.wantVersion(feature.V06)
-	g.wantHeldBack("[{b true 0.6}]")
-	must(t, a.Locks.CheckLocks(t.Context()))
-	if a.Forwarding().Admin.ScramSeed(t.Context()) != "" {
-		t.Error("version 0.6 has a seed")
-	}
+	g.restartAt(2, vNext)
+	g.wantVersion(feature.Oldest)
+	g.startAt(0, feature.Latest, 0)
+	g.wantVersion(feature.Latest)
+	g.wantHeldBack("[{b true 0.8}]")
+	must(t, a.version.Require(t.Context(), newest))
 
-	g.restartAt(1, feature.V07)
-	g.wantVersion(feature.V07)
+	g.restartAt(1, vNext)
+	g.wantVersion(vNext)
 	g.wantHeldBack("[]")
 	g.stop(1)
-	g.configs[1].supported = feature.V06
-	_, err = Open(t.Context(), listening(t, g.configs[1]))
+	g.configs[1].supported = feature.Latest
+	_, err := Open(t.Context(), listening(t, g.configs[1]))
 	wantFault(t, err, fault.Unsupported, "unknown_format")
-	g.startAt(0, feature.V07, 0)
+	g.startAt(0, vNext, 0)
 }
 
-// TestUpgradeWithoutAMember: the cluster keeps its version until the absent member is removed.
+// TestUpgradeWithoutAMember: the cluster has the oldest version until the absent member is removed.
 func TestUpgradeWithoutAMember(t *testing.T) {
 	t.Parallel()
-	for _, stored := range []feature.Version{feature.V03, feature.V06} {
-		runVirtual(t, stored.String(), func(t *testing.T) {
-			g := startAt(t, feature.V06, feature.V06, 0)
+	for _, stored := range []feature.Version{0, v06, feature.Oldest} {
+		runVirtual(t, fmt.Sprint(uint8(stored)), func(t *testing.T) {
+			g := startAt(t, feature.Oldest, feature.Oldest, 0)
 			g.storeVersion(stored)
 			g.stop(0)
 			g.stop(1)
 			g.startAt(feature.Latest, feature.Latest, 0)
-			g.wantVersion(max(stored, feature.Oldest))
+			g.wantVersion(feature.Oldest)
+			g.wantStored(feature.Oldest)
 			if held := g.nodes[0].Admin.VersionStatus().HeldBackBy; !slices.Equal(held, []feature.Member{{ID: "c"}}) {
 				t.Errorf("the version is held back by %v", held)
 			}
@@ -181,6 +191,20 @@ func TestUpgradeWithoutAMember(t *testing.T) {
 	}
 }
 
+// TestOldestVersionIsStored: a cluster of release 0.7 has still stored 0.6, because a member is down. The first upgraded
+// node stores 0.7 although it does not lead, so that the others refuse release 0.6 after a restart too.
+func TestOldestVersionIsStored(t *testing.T) { virtual(t, testOldestVersionIsStored) }
+func testOldestVersionIsStored(t *testing.T) {
+	g := startAt(t, feature.Oldest, feature.Oldest, feature.Oldest, feature.Oldest, 0)
+	g.storeVersion(v06)
+	upgraded := g.follower(bus.MetaShard)
+	g.restartAt(upgraded, feature.Latest)
+	if n := g.nodes[upgraded]; n.version.Stored() != feature.Oldest || n.shards.Meta().Leads() {
+		t.Errorf("the node is ready with version %s, or leads", n.version.Stored())
+	}
+	g.wantStored(feature.Oldest)
+}
+
 // TestNewNodesLearnTheVersion: a late founder or a joining node is refused if its release is too old. Otherwise it
 // learns the version before it has any metadata. In a restored cluster, a joining node gets the metadata only with a
 // snapshot.
@@ -188,23 +212,23 @@ func TestNewNodesLearnTheVersion(t *testing.T) { virtual(t, testNewNodesLearnThe
 func testNewNodesLearnTheVersion(t *testing.T) {
 	file := start(t, Config{Dir: t.TempDir()}).backUp(t)
 	g := newGroup(t, 3, func(c *Config) { c.Restore = file })
-	g.startAt(feature.V07, feature.V07, 0)
+	g.startAt(feature.Latest, feature.Latest, 0)
 	refuse := func(c *Config) {
 		old := *c
-		old.supported = feature.V06
+		old.supported = feature.Oldest
 		_, err := Open(t.Context(), listening(t, old))
 		wantFault(t, err, fault.Conflict, peer.CodeOldRelease)
-		if !strings.Contains(err.Error(), "runs release 0.6, and the version of the cluster is 0.7") {
+		if !strings.Contains(err.Error(), "runs release 0.7, and the version of the cluster is 0.8") {
 			t.Errorf("the node says: %v", err)
 		}
 	}
 	learns := func(i int) {
 		n := g.nodes[i]
-		if got := n.Admin.Version(); got != feature.V07 {
+		if got := n.Admin.Version(); got != feature.Latest {
 			t.Errorf("node %d starts with version %s", i, got)
 		}
 		n.awaitReady(t)
-		if got := n.version.Stored(); got != feature.V07 {
+		if got := n.version.Stored(); got != feature.Latest {
 			t.Errorf("node %d has stored version %s", i, got)
 		}
 	}
@@ -224,7 +248,7 @@ func testVersionIsAwaited(t *testing.T) {
 	}
 	a := g.nodes[0]
 	must(t, a.shards.ConfirmShard(within(t, testenv.Patience), bus.MetaShard))
-	wantFault(t, a.Locks.CheckLocks(within(t, time.Second)), fault.Unavailable, "no_quorum")
+	wantFault(t, a.version.Require(within(t, time.Second), newest), fault.Unavailable, "no_quorum")
 	wantFault(t, a.Topics.Barrier(within(t, time.Second), bus.MetaShard), fault.Unavailable, "no_quorum")
 	for i := range 2 {
 		g.nodes[i].life.stopping.Store(false)
@@ -235,12 +259,12 @@ func testVersionIsAwaited(t *testing.T) {
 // TestRaiseDisconnectsOlderNode: a node that was rolled back while the raise was being committed is disconnected.
 func TestRaiseDisconnectsOlderNode(t *testing.T) { virtual(t, testRaiseDisconnectsOlderNode) }
 func testRaiseDisconnectsOlderNode(t *testing.T) {
-	g := startAt(t, feature.V07, feature.V07, feature.V06)
+	g := startAt(t, feature.Latest, feature.Latest, feature.Oldest)
 	old := g.nodes[2]
 	g.nodes[2] = nil
 	old.HandOver(within(t, testenv.Patience)) // it then answers no polls, so only its hellos tell its version
-	g.storeVersion(feature.V07)
-	g.wantVersion(feature.V07)
+	g.storeVersion(feature.Latest)
+	g.wantVersion(feature.Latest)
 	g.createTopic("later", 1)
 	time.Sleep(4 * members.PollEvery)
 	if _, found := old.Topic("later"); found {

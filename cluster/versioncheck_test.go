@@ -24,26 +24,26 @@ import (
 	"leat/log/bus"
 )
 
-// olderNode simulates a member that runs release 0.6 or earlier. It answers hellos and polls, and counts raft traffic.
+// olderNode simulates a member that runs an older release. It answers hellos and polls, and counts raft traffic.
 type olderNode struct {
 	hello     peer.Hello
-	highest   feature.Version
 	raftBytes atomic.Int64
+	announced atomic.Uint32 // the version of the cluster in the last probe
 	stop      func()
 }
 
 // Stand answers a status poll.
 func (o *olderNode) Stand(_ int, status *members.Status) error {
-	status.Commands = o.highest
+	status.Commands = o.hello.Supports
 	return nil
 }
 
-// downgrade replaces a running node by one of an older release.
-func (g *group) downgrade(i int, highest feature.Version) *olderNode {
+// downgrade replaces a running node by one of an older release. Releases up to 0.6 send 0 for supports.
+func (g *group) downgrade(i int, supports feature.Version) *olderNode {
 	id, c := g.nodes[i].identity, g.configs[i]
-	o := &olderNode{highest: highest, hello: peer.Hello{
+	o := &olderNode{hello: peer.Hello{
 		Version: 1, Cluster: id.Cluster, Node: c.NodeID, Replica: id.ReplicaID, Incarnation: id.Incarnation,
-		After05: highest > feature.V05,
+		Supports: supports,
 	}}
 	g.stop(i)
 	listener, calls := listening(g.t, c).RaftListener, rpc.NewServer()
@@ -67,7 +67,13 @@ func (g *group) downgrade(i int, highest feature.Version) *olderNode {
 
 func (o *olderNode) serve(conn net.Conn, calls *rpc.Server) {
 	var from peer.Hello
-	if receiveHello(conn, &from) != nil || sendHello(conn, o.hello) != nil {
+	if receiveHello(conn, &from) != nil {
+		return
+	}
+	if from.Kind == "probe" {
+		o.announced.Store(uint32(from.ClusterVersion))
+	}
+	if sendHello(conn, o.hello) != nil {
 		return
 	}
 	if from.Kind == "calls" {
@@ -137,23 +143,29 @@ func filesIn(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// TestNoStartBesideRelease04: a node refuses to start beside release 0.4. It names the member and its release, and
-// leaves its own files unchanged.
-func TestNoStartBesideRelease04(t *testing.T) { virtual(t, testNoStartBesideRelease04) }
-func testNoStartBesideRelease04(t *testing.T) {
+// TestNoStartBesideRelease06: a node refuses to start beside release 0.6, and says what to do. It leaves its own files
+// unchanged. It announces no version, which would make the members with release 0.7 disconnect the old one.
+func TestNoStartBesideRelease06(t *testing.T) { virtual(t, testNoStartBesideRelease06) }
+func testNoStartBesideRelease06(t *testing.T) {
 	g := startAt(t, feature.Latest, feature.Oldest, feature.Oldest)
 	g.createTopic("t", 1)
 	g.stop(0)
-	old := g.downgrade(2, feature.V04)
+	g.stop(1)
+	old := g.downgrade(2, 0)
 	before := filesIn(t, g.configs[0].Dir)
-	if text := g.refusedStart(t, 0); !strings.Contains(text, `node "c" runs release 0.4`) {
+	const want = `node "c" runs release 0.6 or earlier, which cannot work beside release 0.8: first upgrade all nodes to ` +
+		"0.7, one at a time, or stop all nodes and then start them with 0.8"
+	if text := g.refusedStart(t, 0); !strings.Contains(text, want) {
 		t.Errorf("the node says: %s", text)
 	}
 	if !maps.Equal(filesIn(t, g.configs[0].Dir), before) {
 		t.Error("the data directory has changed")
 	}
+	if v := old.announced.Load(); v != 0 {
+		t.Errorf("the node has announced version %d", v)
+	}
 	old.stop()
-	g.restart(0)
+	g.startAt(feature.Latest, feature.Oldest, 0)
 }
 
 // TestMemberReturnsWithAnOlderRelease: a member that returns with an older release is accepted only if it supports the
@@ -165,23 +177,16 @@ func TestMemberReturnsWithAnOlderRelease(t *testing.T) {
 		cluster, member feature.Version
 		refusal         string
 	}{
-		{feature.V05, 0, "runs release 0.1, which cannot work"},
-		{feature.V05, feature.V04, "runs release 0.4, which cannot work"},
-		{feature.V05, feature.V05, ""},
-		{feature.V06, feature.V05, "runs release 0.5 or earlier, and the version of the cluster is 0.6"},
-		{feature.V06, feature.V06, ""},
-		{feature.V07, feature.V04, "runs release 0.5 or earlier, and the version of the cluster is 0.7"},
-		{feature.V07, feature.V06, "runs release 0.6, and the version of the cluster is 0.7"},
+		{feature.V07, 0, "runs release 0.6 or earlier, and the version of the cluster is 0.7: start it with release 0.7"},
+		{feature.V07, feature.V07, ""},
+		{feature.V08, 0, "runs release 0.6 or earlier, and the version of the cluster is 0.8"},
+		{feature.V08, feature.V07, "runs release 0.7, and the version of the cluster is 0.8"},
 	} {
 		runVirtual(t, c.member.String()+" in "+c.cluster.String(), func(t *testing.T) {
 			g := startAt(t, feature.Latest, c.cluster, feature.Latest)
 			old := g.downgrade(2, c.member)
-			kinds := []string{"raft", "snapshot", "calls"}
-			if c.cluster > feature.Oldest {
-				kinds = append(kinds, "probe")
-				g.restartAt(0, feature.Latest) // the stray member does not prevent that
-			}
-			for _, connection := range kinds {
+			g.restartAt(0, feature.Latest) // the stray member does not prevent that
+			for _, connection := range []string{"raft", "snapshot", "calls", "probe"} {
 				got := old.refusal(t, g, 0, connection)
 				if (c.refusal == "") != (got == "") || !strings.Contains(got, c.refusal) {
 					t.Errorf("the answer to a connection for %s is %q", connection, got)

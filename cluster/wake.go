@@ -6,8 +6,7 @@ import (
 )
 
 // A query runs on the leader of its shard. A client that waits for its results may be connected to any node, which then
-// tells the leader to wake the query's job. The call is only a hint, so it may be lost. Release 0.5 does not support
-// it.
+// tells the leader to wake the query's job. The call is only a hint, so it may be lost.
 
 // OnWake sets the function that receives the calls of WakeJobAt from other nodes. Call it before Node.Run.
 func (l *Leaders) OnWake(wake func(id string, watch time.Duration) (found bool)) { l.wake = wake }

@@ -44,7 +44,6 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.files = log.NewFileCache(n.Watchdog().Watch(c.FS), c.OpenFiles)
 	n.raftLog = host.NewRaftLog(c.Dir, n.files, disk.SegmentBytes(c.FS, c.Dir), c.clustered())
 	n.version = version.NewTracker(cmp.Or(c.supported, feature.Latest), c.clustered(), n.peers, n.shards, n.obstacles)
-	n.shards.Version = n.version.Active
 
 	unwritten := followeradmission.NewBacklog(n.shards, n.raftLog, n.disk, time.Now)
 	n.buffers = shards.NewBuffers(c.Memory, n.shards, n.raftLog)
@@ -55,18 +54,16 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.control = &control.Controller{View: controlView{n}, Raft: raftGroups{n}, Obstacles: n.obstacles, Logger: c.Logger}
 	n.Leaders = &Leaders{config: c, shards: n.shards, peers: n.peers, life: n.life, control: n.control}
 	n.Filler = &Filler{direct: direct, copyRate: c.CopyRate}
-	n.Moments = moments.New(n.shards, n.peers, forwarding, n.version)
+	n.Moments = moments.New(n.shards, n.peers, forwarding)
 	shared := &topicState{changes: newChangeLock()}
 	n.Services, n.Forwarding = n.newServices(direct, forwarding, shared), n.newServices(forwarding, forwarding, shared)
 	n.Filler.admin = n.Forwarding.Admin
 
-	n.participants = participants.New(n.shards, forwarding, n.version, participantHost{n.Forwarding.Consumers})
+	n.participants = participants.New(n.shards, forwarding, participantHost{n.Forwarding.Consumers})
 	coordinated := coordinatorView{n.Forwarding.Documents}
 	n.Transactions = transactions.New(coordinated, coordinated, n.participants)
 	n.Forwarding.Transactions = n.Transactions
-	n.Locks = sqltxn.NewManager(
-		n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions,
-	)
+	n.Locks = sqltxn.NewManager(n.Forwarding.Topics, n.shards, forwarding, n.participants, n.Transactions)
 
 	n.guard = amnesia.NewGuard(amnesia.Config{
 		Peers: n.peers, Shards: n.shards, RaftLog: n.raftLog, Obstacles: n.obstacles, Logger: c.Logger, Fail: n.life.Fail,

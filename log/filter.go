@@ -125,15 +125,14 @@ func (f Frames) Encode() []byte {
 	return binary.LittleEndian.AppendUint64(f.Stored(), uint64(f.next))
 }
 
-// DecodeFrames verifies the result of Frames.Encode for a read at the offset from. It also accepts that of
-// Frames.Stored, which is what nodes up to release 0.4 send.
+// DecodeFrames verifies the result of Frames.Encode for a read at the offset from.
 func DecodeFrames(encoded []byte, from Offset) (Frames, error) {
 	end := 0
 	for len(encoded)-end >= frameHeaderBytes {
 		end += decodeFrame(encoded[end:]).size
 	}
 	if len(encoded)-end != nextBytes {
-		return StoredFrames(encoded, from)
+		return Frames{}, corruptRecords("the frames of the other replica are invalid: their next offset is missing")
 	}
 	if end > 0 { // the read may have skipped hidden offsets
 		from = max(from, decodeFrame(encoded).base)

@@ -132,11 +132,12 @@ func TestHiddenRecordsCostNothing(t *testing.T) {
 	}
 }
 
-func TestDecodeFramesOfRelease04(t *testing.T) {
+func TestDecodeTruncatedFrames(t *testing.T) {
 	t.Parallel()
-	for next, stored := range map[log.Offset][]byte{6: nil, 8: log.MemoryFrames(nil, 5, 0, plainBlock(5, 3)).Stored()} {
-		if frames, err := log.DecodeFrames(stored, 6); err != nil || frames.Next() != next {
-			t.Errorf("the frames end at %d, want %d: %v", frames.Next(), next, err)
+	encoded := log.MemoryFrames(nil, 5, 0, plainBlock(5, 3)).Encode()
+	for _, size := range []int{0, len(encoded) - 9, len(encoded) - 8, len(encoded) - 1} {
+		if _, err := log.DecodeFrames(encoded[:size], 6); fault.KindOf(err) != fault.Corrupt {
+			t.Errorf("%d of %d bytes: %v", size, len(encoded), err)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/access"
-	"leat/internal/feature"
 )
 
 // served is a call of the protocol.
@@ -101,9 +100,6 @@ func (r *call) versions(*kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, er
 	for _, c := range calls() {
 		if c.key == kmsg.Produce {
 			c.min = 0 // librdkafka does not compress if the oldest version is higher
-		}
-		if c.key == kmsg.Fetch && !r.server.config.Node.Version().Has(feature.FetchByTopicID) {
-			c.max = fetchTopicIDs - 1 // some clients use the versions of one node for all
 		}
 		answer.ApiKeys = append(answer.ApiKeys,
 			kmsg.ApiVersionsResponseApiKey{ApiKey: c.key.Int16(), MinVersion: c.min, MaxVersion: c.max})

@@ -12,7 +12,6 @@ import (
 
 	"leat/api/access"
 	"leat/api/gate"
-	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -79,8 +78,6 @@ type Cluster interface {
 	ID() uint64
 	// PublicID returns the ID of the cluster. ok is false while a starting node does not know it yet.
 	PublicID() (id string, ok bool)
-	// Version returns the version of the cluster, without waiting.
-	Version() feature.Version
 	Shards() []bus.Shard
 	Members() []bus.Member // none for a lone node
 	// Lone reports whether this node runs without a cluster.

@@ -13,7 +13,6 @@ import (
 	"leat/api/kafka/assignment"
 	"leat/api/kafka/coordinator"
 	"leat/internal/arrival"
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -86,11 +85,6 @@ func (r groupCall) admitHeartbeat(q *kmsg.ConsumerGroupHeartbeatRequest) error {
 		if err := assignment.CheckPattern(*q.SubscribedTopicRegex); err != nil {
 			return refuse(kerr.InvalidRegularExpression.Code, "The pattern of the subscription is refused: %v", err)
 		}
-	}
-	if !r.server.config.Node.Version().Has(feature.ConsumerProtocol) {
-		const reason = "group.protocol=consumer needs cluster version 0.6 or later: finish the upgrade first"
-		r.server.groupStore.warn("a consumer waits: "+reason, "group", q.Group)
-		return r.refuseProtocol(kerr.CoordinatorNotAvailable.Code, reason)
 	}
 	return nil
 }

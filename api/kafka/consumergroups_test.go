@@ -12,7 +12,6 @@ import (
 
 	"leat/api/kafka/assignment"
 	"leat/api/kafka/coordinator"
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -224,12 +223,11 @@ func TestConsumersStayOnAFullDisk(t *testing.T) {
 // which it changes to that protocol.
 func TestConsumerProtocolIsRefused(t *testing.T) {
 	t.Parallel()
-	upgrading := newRig(t, func(s *Server) { s.config.Node = upgrading{s.config.Node, feature.V05, new(atomic.Bool)} })
 	occupied, static := newRig(t, nil), newRig(t, nil)
 	occupied.dial(t, "boss").wants("join", example(kmsg.JoinGroup, 3, "payroll", "g"))
 	static.dial(t, "boss").joinAlone("g", coordinator.ConsumerType, "payroll")
 	for g, want := range map[*rig]*kerr.Error{
-		upgrading: kerr.CoordinatorNotAvailable, occupied: kerr.GroupIDNotFound, static: kerr.CoordinatorLoadInProgress,
+		occupied: kerr.GroupIDNotFound, static: kerr.CoordinatorLoadInProgress,
 	} {
 		for software, want := range map[string]*kerr.Error{"librdkafka": want, franzGo: kerr.UnsupportedVersion} {
 			c := g.dial(t, "boss")

@@ -35,10 +35,10 @@ func (f *fetching) resolveID(id topicID) (bus.Topic, error) {
 	if err := f.allowAny(); err != nil {
 		return bus.Topic{}, err
 	}
-	t, found := f.server.ids.find(id)
+	t, found := f.server.topicWithID(id)
 	if !found {
 		f.settleTopics(f.ctx)
-		t, found = f.server.ids.find(id)
+		t, found = f.server.topicWithID(id)
 	}
 	if !found {
 		leader, _ := f.server.config.Node.ShardLeader(bus.MetaShard)

@@ -130,7 +130,7 @@ func TestFetchAtJoiningNode(t *testing.T) {
 	t.Parallel()
 	g := newRig(t, func(s *Server) {
 		n := joiningNode{minorityNode{s.config.Node}}
-		s.config.Node, s.ids.node = n, n
+		s.config.Node = n
 	})
 	topic, _ := g.config.Node.Topic("payroll")
 	q := example(kmsg.Fetch, fetchTopicIDs, "payroll", "").(*kmsg.FetchRequest)

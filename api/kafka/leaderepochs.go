@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -38,12 +37,6 @@ func epochOf(t bus.Topic) int32 {
 func predates(epoch int32, t bus.Topic) bool { return epoch >= minEpoch && epoch < epochOf(t) }
 
 var errFencedEpoch = refuse(kerr.FencedLeaderEpoch.Code, "The topic has been deleted and created again")
-
-// getsEpochs reports whether the client is told leader epochs. One that has seen an epoch might ignore the metadata
-// from a node that has none.
-func (r *call) getsEpochs() bool {
-	return r.software.usesEpochs() && r.server.config.Node.Version().Has(feature.LeaderEpochs)
-}
 
 // settleTopics waits briefly for topics that have been created through other nodes, at most once in a request.
 func (r *call) settleTopics(ctx context.Context) {

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"fmt"
-	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/kafka/coordinator"
-	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -189,20 +187,5 @@ func TestCommitsOfRecreatedTopic(t *testing.T) {
 				try("with the new epoch", c.leaderEpoch("t"), 5)
 			})
 		}
-	}
-}
-
-func TestNoLeaderEpochsBeside06(t *testing.T) {
-	t.Parallel()
-	var done atomic.Bool
-	c := newRig(t, func(s *Server) { s.config.Node = upgrading{s.config.Node, feature.V06, &done} }).dial(t, "boss").asJava()
-	c.wants("commit", example(kmsg.OffsetCommit, 7, "payroll", "g"))
-	for _, want := range []string{"12 false false", "18 true true"} {
-		fetch := c.must(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys[kmsg.Fetch]
-		got := fmt.Sprint(fetch.MaxVersion, c.leaderEpoch("payroll") > 0, c.committed("payroll").LeaderEpoch > 0)
-		if got != want {
-			t.Errorf("the version of Fetch, and whether there are epochs: %s, want %s", got, want)
-		}
-		done.Store(true)
 	}
 }

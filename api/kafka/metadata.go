@@ -79,10 +79,10 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 // topicDescriber returns a function that makes the entry of a topic in the response to Metadata.
 func (r *call) topicDescriber() func(bus.Topic) kmsg.MetadataResponseTopic {
 	const firstWithEpochs, firstWithIDs = 7, 10
-	hasEpochs := r.version >= firstWithEpochs && r.getsEpochs()
+	hasEpochs := r.version >= firstWithEpochs && r.software.usesEpochs()
 	announce := noID
 	if r.version >= firstWithIDs {
-		announce = r.server.ids.announcer()
+		announce = idOf
 	}
 	leaders := r.server.brokers.leaders()
 	replicas := r.server.brokers.replicas(leaders)

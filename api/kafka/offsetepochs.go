@@ -48,7 +48,7 @@ func (r groupCall) commitTarget(
 // A request for all offsets names no topics, and so gets no epochs. Tools use it to copy offsets to other clusters.
 func (r groupCall) epochsOf(ctx context.Context, asked []kmsg.OffsetFetchRequestGroupTopic) map[string]int32 {
 	const firstWithEpochs = 5
-	if r.version < firstWithEpochs || !r.getsEpochs() {
+	if r.version < firstWithEpochs || !r.software.usesEpochs() {
 		return nil
 	}
 	epochs := make(map[string]int32)

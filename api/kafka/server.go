@@ -22,7 +22,6 @@ type Server struct {
 	limits           Limits
 	calls            map[kmsg.Key]*served // by key
 	brokers          brokers
-	ids              *topicIDs
 	groups           *coordinator.Groups
 	groupStore       *groupStore
 	chunks           sync.Pool    // of *chunk
@@ -46,7 +45,6 @@ func New(c Config) *Server {
 		seed:      maphash.MakeSeed(),
 		calls:     make(map[kmsg.Key]*served),
 		brokers:   brokers{availability{c.Node}, c.Address},
-		ids:       &topicIDs{node: c.Node},
 	}
 	s.settings = topicSettings(c.Limits)
 	for _, c := range calls() {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -34,25 +33,9 @@ func idOf(t bus.Topic) (id topicID) {
 // noID is the ID of every topic for clients that are not told IDs.
 func noID(bus.Topic) topicID { return topicID{} }
 
-// topicIDs translates between topics and their IDs. It is safe for concurrent use.
-type topicIDs struct {
-	node Node
-}
-
-// announcer returns the function that gives the ID that clients are told for a topic.
-//
-// All IDs are zero as long as the cluster may have a node of release 0.5, which answers with zero. A client that has
-// seen an ID would ignore the metadata from such a node.
-func (ids *topicIDs) announcer() func(bus.Topic) topicID {
-	if !ids.node.Version().Has(feature.TopicIDs) {
-		return noID
-	}
-	return idOf
-}
-
-// find returns the topic with an ID, if this node knows it.
-func (ids *topicIDs) find(id topicID) (bus.Topic, bool) {
-	t, found := ids.node.TopicByID(binary.BigEndian.Uint64(id[8:]))
+// topicWithID returns the topic with an ID, if this node knows it.
+func (s *Server) topicWithID(id topicID) (bus.Topic, bool) {
+	t, found := s.config.Node.TopicByID(binary.BigEndian.Uint64(id[8:]))
 	return t, found && !t.Internal && idOf(t) == id
 }
 
@@ -61,12 +44,12 @@ func errNoTopicID() error { return refuse(kerr.UnknownTopicID.Code, "There is no
 // findTopicByID returns the topic with an ID if the token has the scope of the call for it. Handlers have to resolve
 // IDs with it, because handle masks only names. No error has the name of the topic.
 func (r *call) findTopicByID(ctx context.Context, id topicID) (bus.Topic, error) {
-	t, found := r.server.ids.find(id)
+	t, found := r.server.topicWithID(id)
 	if !found {
 		if err := r.server.config.Node.Confirm(ctx, bus.MetaShard); err != nil { // another node may just have created it
 			return bus.Topic{}, err
 		}
-		t, found = r.server.ids.find(id)
+		t, found = r.server.topicWithID(id)
 	}
 	switch {
 	case !found:

@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"encoding/hex"
 	"fmt"
-	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -115,32 +113,5 @@ func TestDeleteByID(t *testing.T) {
 	expect(0, name, second, entry{Topic: name})
 	if left := g.config.Node.ListTopics(); len(left) != 2 {
 		t.Errorf("the topics are %+v", left)
-	}
-}
-
-// upgrading is a node whose cluster has an earlier version until done is set.
-type upgrading struct {
-	Node
-	from feature.Version
-	done *atomic.Bool
-}
-
-func (n upgrading) Version() feature.Version {
-	if n.done.Load() {
-		return feature.Latest
-	}
-	return n.from
-}
-
-func TestNoTopicIDsBeside05(t *testing.T) {
-	t.Parallel()
-	var done atomic.Bool
-	c := newRig(t, func(s *Server) { s.ids.node = upgrading{s.config.Node, feature.V05, &done} }).dial(t, "boss")
-	if id := c.topicID("payroll"); id != (topicID{}) {
-		t.Errorf("during the upgrade the ID is %x", id)
-	}
-	done.Store(true)
-	if c.topicID("payroll") == (topicID{}) {
-		t.Error("after the upgrade there is no ID")
 	}
 }

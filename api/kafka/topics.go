@@ -41,7 +41,6 @@ func (r *call) createTopics(q *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResp
 	ctx, cancel := r.deadline(q.TimeoutMillis)
 	defer cancel()
 	answer := kmsg.NewPtrCreateTopicsResponse()
-	announce := r.server.ids.announcer()
 	for i := range q.Topics {
 		out := kmsg.NewCreateTopicsResponseTopic()
 		created, values, err := r.createTopic(ctx, &q.Topics[i], q.ValidateOnly)
@@ -50,7 +49,7 @@ func (r *call) createTopics(q *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResp
 			out.NumPartitions, out.ReplicationFactor = created.Partitions, int16(r.server.replicationFactor())
 		}
 		if err == nil && !q.ValidateOnly {
-			out.TopicID = announce(created)
+			out.TopicID = idOf(created)
 		}
 		if err := r.chargeSettings(values); err != nil {
 			return nil, err
@@ -135,7 +134,6 @@ func (r *call) deleteTopics(q *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResp
 			entries[asked.TopicID]++
 		}
 	}
-	announce := r.server.ids.announcer()
 	for _, asked := range topics {
 		out := kmsg.DeleteTopicsResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID}
 		var err error
@@ -145,7 +143,7 @@ func (r *call) deleteTopics(q *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResp
 		case hasName:
 			var deleted bus.Topic
 			if deleted, err = r.deleteNamed(ctx, *asked.Topic); err == nil {
-				out.TopicID = announce(deleted)
+				out.TopicID = idOf(deleted)
 			}
 		case entries[asked.TopicID] == 0: // it has been refused as a duplicate
 			continue

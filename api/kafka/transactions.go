@@ -98,16 +98,11 @@ func transactionCode(err error, knowsFenced bool) int16 {
 	return kerr.CoordinatorNotAvailable.Code
 }
 
-// isNotReady reports whether a command was refused because another node may be too old for it.
-func isNotReady(err error) bool {
-	return fault.CodeOf(err) == "not_ready"
-}
-
 // producerCode is transactionCode for a call of a producer. The responses have no room for a message, so the node logs
-// the reasons that the code does not reveal, such as a limit or an upgrade in progress.
+// the reasons that the code does not reveal, such as a limit or a shard that is being restored.
 func (r *call) producerCode(id string, err error, knowsFenced bool) int16 {
 	code := transactionCode(err, knowsFenced)
-	if code == kerr.PolicyViolation.Code || code == kerr.InvalidRequest.Code || isNotReady(err) {
+	if code == kerr.PolicyViolation.Code || code == kerr.InvalidRequest.Code || fault.CodeOf(err) == "not_ready" {
 		r.server.groupStore.warn("a call of a transactional producer was refused",
 			"call", r.name(), "transactional_id", fault.Clip(id, loggedBytes), "error", *messageOf(err))
 	}

@@ -134,7 +134,7 @@ func (h *history) noteReplaced(key string, old state.Doc, nowMs int64) {
 type Ends struct {
 	Offsets []log.Offset // by partition
 	Cuts    []bus.Doc    // by source
-	Bases   []bus.Doc    // of Cuts; nil if release 0.6 has answered
+	Bases   []bus.Doc    // of Cuts
 	LogMs   int64
 	// DecidedMs is the latest time up to which the partitions get no more records or commits.
 	DecidedMs int64

@@ -68,8 +68,8 @@ type LocalShards interface {
 
 // Versions is what Peers needs from the tracker of the cluster version.
 type Versions interface {
-	// CheckStatus returns an error if the status shows that the member's release is too old.
-	CheckStatus(other *Remote, status *Status) error
+	// NoteStatus is called with each status of a member.
+	NoteStatus(other *Remote, status *Status)
 	// Refresh reads the cluster version from the local replica of the metadata shard.
 	Refresh()
 }
@@ -244,7 +244,7 @@ func (p *Peers) pollLoop(ctx context.Context, other *Remote, onPoll func()) {
 // Poll asks a node for its status, and records the result. After an error the node counts as unreachable.
 func (p *Peers) Poll(ctx context.Context, other *Remote) error {
 	asked := p.config.Clock.Uptime()
-	status, err := p.FetchStatus(ctx, other)
+	status, err := p.fetchStatus(ctx, other)
 	other.diskHangs.Store(reportsHangingDisk(err))
 	if err == nil || errors.Is(err, context.DeadlineExceeded) {
 		other.exited.Store(false)
@@ -287,8 +287,8 @@ func (p *Peers) PollAll(ctx context.Context) {
 	asking.Wait()
 }
 
-// FetchStatus requests the status of a node without recording it. It fails if the node's release is too old.
-func (p *Peers) FetchStatus(ctx context.Context, other *Remote) (*Status, error) {
+// fetchStatus requests the status of a node without recording it.
+func (p *Peers) fetchStatus(ctx context.Context, other *Remote) (*Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*PollEvery)
 	defer cancel()
 	status, began := new(Status), time.Now()
@@ -296,9 +296,7 @@ func (p *Peers) FetchStatus(ctx context.Context, other *Remote) (*Status, error)
 		return nil, err
 	}
 	other.roundTrip.add(time.Since(began))
-	if err := p.versions.CheckStatus(other, status); err != nil {
-		return nil, err
-	}
+	p.versions.NoteStatus(other, status)
 	return status, nil
 }
 
@@ -380,7 +378,7 @@ func (p *Peers) PollNow(ctx context.Context, other *Remote) {
 	_, _, _ = other.polling.Do("", func() (any, error) { return nil, p.Poll(context.WithoutCancel(ctx), other) })
 }
 
-// ErrDiskHangs is a node's reply to a poll while its disk hangs. Nodes of every release treat a failed poll as a sign
+// ErrDiskHangs is a node's reply to a poll while its disk hangs. The others treat a failed poll as a sign
 // that the polled node is unreachable, so they neither make it a leader nor wait for it. The text of the error is part
 // of the protocol.
 var ErrDiskHangs = errors.New("its disk does not respond")

@@ -14,10 +14,9 @@ import (
 // Remote is another node of the cluster.
 type Remote struct {
 	membership.Replica
-	status    atomic.Pointer[Status]       // the node's last status; nil while the node is unreachable
-	memory    atomic.Pointer[MemoryReport] // the node's last memory report; retained while the node is unreachable
-	Supported atomic.Uint32                // the highest feature.Version that the node supports
-	replicas  atomic.Int32                 // the node's configured replication factor, from its last status
+	status   atomic.Pointer[Status]       // the node's last status; nil while the node is unreachable
+	memory   atomic.Pointer[MemoryReport] // the node's last memory report; retained while the node is unreachable
+	replicas atomic.Int32                 // the node's configured replication factor, from its last status
 	// Diverged maps a shard to the raft index at which the node's state differed from that of the majority.
 	Diverged  sync.Map
 	diskHangs atomic.Bool // true if the node answered the last poll with ErrDiskHangs

@@ -15,17 +15,14 @@ import (
 
 // Status is a node's answer to a poll. The names of its exported fields are part of the protocol.
 type Status struct {
-	Applied map[uint64]uint64 // the applied raft index of each of the node's replicas, by shard
-	Digests map[uint64][]fsm.Digest
-	WallMs  int64 // the node's time in Unix ms; for release 0.7 and earlier, its wall clock
-	Short   bool  // the disk is almost full, so the node refuses writes to the shards that it leads
-	Lack    int64 // bytes of disk space that must be freed for the node to accept writes; 0 if it has enough
-	// ContinuesSinks is always true, and exists for compatibility: without it, a node of release 0.5 would assume that
-	// the sender runs release 0.1.
-	ContinuesSinks bool
+	Applied        map[uint64]uint64 // the applied raft index of each of the node's replicas, by shard
+	Digests        map[uint64][]fsm.Digest
+	WallMs         int64 // the node's time in Unix ms; for release 0.7, its wall clock
+	Short          bool  // the disk is almost full, so the node refuses writes to the shards that it leads
+	Lack           int64 // bytes of disk space that must be freed for the node to accept writes; 0 if it has enough
 	Disk           bus.Disk
 	Commands       feature.Version // the highest cluster version that the node supports
-	ClusterVersion feature.Version // the cluster version known to the node; 0 for release 0.6 and earlier
+	ClusterVersion feature.Version // the cluster version known to the node
 	Damaged        []uint64        // shards with damaged records
 	Services       map[string]string
 	// Leads maps each shard that the node leads to its raft term. Settled maps each of these shards to the newest version
@@ -43,20 +40,19 @@ type Status struct {
 	// ProposesID is true if the node has a random ID to propose as the cluster's public ID, see
 	// membership.Identity.PublicID. Data directories created by release 0.4 or earlier have no such ID.
 	ProposesID bool
-	Links      links.Report  // the node's report on its network links; empty for release 0.6 and earlier
-	Memory     *MemoryReport // the node's memory limits and usage; nil for release 0.6 and earlier
-	// Unserved maps each shard that the node cannot serve to the reason. Nodes of release 0.6 and earlier leave it
-	// empty.
+	Links      links.Report  // the node's report on its network links
+	Memory     *MemoryReport // the node's memory limits and usage
+	// Unserved maps each shard that the node cannot serve to the reason.
 	Unserved map[uint64]bus.Reason
 	// Progress has an entry for each replica that has caught up since its start, by shard. Any other replica may have
-	// forgotten more than it has, see package amnesia. Nodes of release 0.7 and earlier leave it empty.
+	// forgotten more than it has, see package amnesia. Nodes of release 0.7 leave it empty.
 	Progress map[uint64]membership.Progress
-	// ClockAheadMs is how far the wall clock is ahead of WallMs. ClockIsSet is logtime.Report.IsSet. Release 0.7 and
-	// earlier send neither.
+	// ClockAheadMs is how far the wall clock is ahead of WallMs. ClockIsSet is logtime.Report.IsSet. Release 0.7 sends
+	// neither.
 	ClockAheadMs int64
 	ClockIsSet   bool
 	// FullPeers has the replica IDs of the other members for whose disks the node has recently refused writes as a
-	// leader. Nodes of release 0.7 and earlier leave it empty.
+	// leader. Nodes of release 0.7 leave it empty.
 	FullPeers []uint64
 
 	localApplied map[uint64]uint64 // the polling node's applied raft index when the status arrived, by shard
@@ -85,7 +81,7 @@ type LedShard struct {
 	Checkpointed uint64
 	DocBytes     int64
 	Lag          map[uint64]int64 // the replication lag of each reachable replica in raft entries, by member
-	Pinned       bool             // an operator has chosen this leader; false for release 0.6 and earlier
+	Pinned       bool             // an operator has chosen this leader
 }
 
 // MemoryReport is what a node tells the others about its memory. Sizes are in bytes.

@@ -156,7 +156,7 @@ func (a *Admission) Greet(h peer.Hello, probe bool) error {
 // judge returns the member that a hello comes from, or the reason to refuse it. It needs mu.
 func (a *Admission) judge(h *peer.Hello) (Replica, error) {
 	m := a.list.Node(h.Node)
-	if m != nil && h.Replica != 0 { // nodes of older versions send no number
+	if m != nil && h.Replica != 0 { // a node that is too old to send a number has to get as far as old_release
 		if m = a.list.Replica(h.Replica); m != nil && m.ID != h.Node {
 			m = nil
 		}

@@ -16,9 +16,7 @@ import (
 	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
-	"leat/cluster/version"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
@@ -35,22 +33,16 @@ const (
 // Service finds the end offsets of topics at a moment, and tracks the pins that this node knows. It is safe for
 // concurrent use.
 type Service struct {
-	shards  *shards.Set
-	peers   *members.Peers
-	router  *routing.Router // forwards commands to the shard's leader
-	version *version.Tracker
-	pins    pinTable
+	shards *shards.Set
+	peers  *members.Peers
+	router *routing.Router // forwards commands to the shard's leader
+	pins   pinTable
 }
 
 // New returns the Service of a node. The router must be one that forwards commands to the leader, instead of failing
 // with NotLeader.
-func New(set *shards.Set, peers *members.Peers, forwarding *routing.Router, version *version.Tracker) *Service {
-	return &Service{shards: set, peers: peers, router: forwarding, version: version}
-}
-
-// HasMoments reports whether the cluster version supports moments. The other methods may only be called if it does.
-func (m *Service) HasMoments(context.Context) bool {
-	return m.version.Active().Has(feature.Moments)
+func New(set *shards.Set, peers *members.Peers, forwarding *routing.Router) *Service {
+	return &Service{shards: set, peers: peers, router: forwarding}
 }
 
 // shardEnds is a request for the end offsets of some partitions in one shard, together with its result.
@@ -176,11 +168,7 @@ func (s *shardEnds) copyTo(ends *bus.Ends) {
 		ends.Cuts = map[string]bus.CutDoc{}
 	}
 	for i, doc := range s.found.Cuts {
-		cut := bus.CutDoc{Doc: doc, Shard: s.in.ID}
-		if i < len(s.found.Bases) {
-			cut.Base = s.found.Bases[i]
-		}
-		ends.Cuts[s.read.Sources[i]] = cut
+		ends.Cuts[s.read.Sources[i]] = bus.CutDoc{Doc: doc, Base: s.found.Bases[i], Shard: s.in.ID}
 	}
 	ends.LogMs, ends.Lost = max(ends.LogMs, s.found.LogMs), ends.Lost || s.found.Lost
 }

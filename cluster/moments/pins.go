@@ -2,6 +2,7 @@ package moments
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/cluster/peer"
 	"leat/cluster/shards"
 	"leat/internal/tick"
 	"leat/log"
@@ -98,7 +100,8 @@ func (m *Service) Pin(ctx context.Context, pin bus.Pin) (release func()) {
 
 // PinEverywhere asks the jobs of all queries to end a round at the moment ms, until release is called (see Pin).
 // reachedMs is the highest log time that any node had seen when it received the pin. complete is false if some node did
-// not report its log time, because it was too slow or runs an older release.
+// not report its log time, because it was too slow or its connection broke. A node that cannot be connected to is
+// taken to be down.
 func (m *Service) PinEverywhere(ctx context.Context, ms int64) (release func(), reachedMs int64, complete bool) {
 	var reached shards.HighWater
 	var unreported atomic.Bool
@@ -109,7 +112,7 @@ func (m *Service) PinEverywhere(ctx context.Context, ms int64) (release func(), 
 			err := m.peers.Network.Call(ctx, node, "PinAndReport", &call, &seenMs)
 			if err == nil {
 				reached.Raise(seenMs)
-			} else if ctx.Err() != nil || m.peers.Network.Call(ctx, node, "Pin", &call, new(bool)) == nil {
+			} else if ctx.Err() != nil || !errors.Is(err, peer.ErrNotSent) {
 				unreported.Store(true)
 			}
 		})
@@ -180,7 +183,7 @@ func (m *Service) callEach(ctx context.Context, members []uint64, call func(ctx 
 	calls.Wait()
 }
 
-// PinCall sets or releases a pin on another node. Release 0.5 does not support the call.
+// PinCall sets or releases a pin on another node.
 type PinCall struct {
 	ID      uint64
 	Pin     bus.Pin

@@ -16,9 +16,7 @@ import (
 	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
-	"leat/cluster/version"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -26,10 +24,9 @@ import (
 // command to the leader of each shard, in parallel, and retries if a partition has moved to another shard. A call that
 // fails may have taken effect in some partitions, and can be repeated.
 type Partitions struct {
-	shards  *shards.Set
-	router  *routing.Router // forwards commands to the shard's leader
-	version *version.Tracker
-	host    Host
+	shards *shards.Set
+	router *routing.Router // forwards commands to the shard's leader
+	host   Host
 }
 
 // Host is the interface through which Partitions reaches the topics and consumer groups of its node.
@@ -44,8 +41,8 @@ type Host interface {
 
 // New returns the Partitions of a node. The router must be one that forwards commands to the leader, instead of failing
 // with NotLeader.
-func New(set *shards.Set, forwarding *routing.Router, version *version.Tracker, host Host) *Partitions {
-	return &Partitions{shards: set, router: forwarding, version: version, host: host}
+func New(set *shards.Set, forwarding *routing.Router, host Host) *Partitions {
+	return &Partitions{shards: set, router: forwarding, host: host}
 }
 
 // Open lets a transaction append records to partitions. Errors: NotFound "unknown_topic", bus.CodeProducerFenced,
@@ -100,7 +97,7 @@ func (p *Partitions) admitOffset(
 // Prepare runs the prepare phase of a transaction with records in the given partitions. It returns the transaction's
 // commit time, which is later than the log time of all shards involved. A prepared shard blocks reads of these
 // partitions at later moments until it learns the transaction's outcome. Prepare is a no-op and returns 0 if the
-// partitions cannot span shards (see MaySpanShards), or if the cluster version does not support moments.
+// partitions cannot span shards (see MaySpanShards).
 //
 // If skipsDown is true, shards that are down are left out, so that they do not keep the others from committing.
 func (p *Partitions) Prepare(
@@ -108,10 +105,6 @@ func (p *Partitions) Prepare(
 ) (commitMs int64, err error) {
 	if !p.MaySpanShards(partitions) {
 		return 0, nil
-	}
-	version, err := p.version.Confirmed(ctx, feature.Moments)
-	if err != nil || !version.Has(feature.Moments) {
-		return 0, err
 	}
 	for left := slices.Clone(partitions); ; {
 		left = slices.DeleteFunc(left, func(id state.PartitionID) bool {

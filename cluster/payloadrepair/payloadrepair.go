@@ -229,8 +229,7 @@ func (p *Files) FindLocal(r *BlocksRequest, repairRecords bool) []byte {
 	return blocks
 }
 
-// fetch returns the requested blocks from another node, or nil if no node sends them. Nodes that run release 0.5 do not
-// support this request.
+// fetch returns the requested blocks from another node, or nil if no node sends them.
 func (p *Files) fetch(ctx context.Context, r *BlocksRequest) []byte {
 	for _, node := range p.others.Names() {
 		call, cancel := context.WithTimeout(ctx, copyTimeout)

@@ -56,10 +56,9 @@ func (n *Network) checkBatch(from *Hello, batch *pb.MessageBatch) error {
 
 func (n *Network) hasShard(shard uint64) bool { return shard > 0 && shard <= n.shards }
 
-// speaksFor reports whether a replica belongs to the connected node. Nodes of older versions do not send
-// their number.
+// speaksFor reports whether a replica belongs to the connected node.
 func speaksFor(from *Hello, replica uint64) bool {
-	return replica == 0 || from.Replica == 0 || MemberOf(replica) == from.Replica
+	return replica == 0 || MemberOf(replica) == from.Replica
 }
 
 // travels reports whether messages of a type are sent between nodes. Raft sends the other types only to

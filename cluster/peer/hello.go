@@ -55,10 +55,8 @@ type Hello struct {
 	Incarnation string `json:"incarnation"`
 	// URL is where clients reach the node, "" if it serves none.
 	URL string `json:"url,omitempty"`
-	// After05 is set by all releases after 0.5, and release 0.6 relies on it.
-	After05 bool `json:"after_05,omitempty"`
 	// Supports is the highest version that the node supports, and ClusterVersion that of the cluster as far as the node
-	// knows it. Releases up to 0.6 send neither, see Supported.
+	// knows it. Releases up to 0.6 send neither.
 	Supports       feature.Version `json:"supports,omitempty"`
 	ClusterVersion feature.Version `json:"cluster_version,omitempty"`
 }

@@ -94,7 +94,7 @@ var (
 // claims to be. Close ends it.
 func New(self Hello, shards uint64, members Members, listener net.Listener, dialer Dialer, service any,
 	credentials *Credentials, logger *slog.Logger) (*Network, error) {
-	self.Version, self.After05 = helloVersion, true
+	self.Version = helloVersion
 	self.Supports = cmp.Or(self.Supports, feature.Latest)
 	n := &Network{
 		self: self, shards: shards, members: members, listener: listener, dialer: dialer, logger: logger,
@@ -373,9 +373,7 @@ func (n *Network) take(tcp net.Conn, server callServer) error {
 		err = errors.Join(n.members.Greet(hello, err != nil || hello.Kind == kindProbe), err)
 	}
 	if err == nil {
-		if err = n.checkVersion(&hello, hello.Kind, false); err != nil && !IsOldRelease(err) {
-			return err // the node has not told its release yet, and will connect again
-		}
+		err = n.checkVersion(&hello, hello.Kind, false)
 	}
 	answer := welcome{Hello: n.hello()}
 	if f := fault.As(err); f != nil {

@@ -1,19 +1,11 @@
 package peer
 
 import (
-	"context"
-
-	"leat/internal/fault"
 	"leat/internal/feature"
 )
 
 // CodeOldRelease is the code of the fault for a node that does not support the version of the cluster.
 const CodeOldRelease = "old_release"
-
-// IsOldRelease reports whether an error has the code CodeOldRelease.
-func IsOldRelease(err error) bool {
-	return fault.CodeOf(err) == CodeOldRelease
-}
 
 // Versions knows the version of the cluster. It is safe for concurrent use.
 type Versions interface {
@@ -21,20 +13,8 @@ type Versions interface {
 	Active() feature.Version
 	// Note is called with each hello of a member, before anything else is read from the connection.
 	Note(h Hello)
-	// Vet accepts or refuses a connection with a member. It may call that member only if mayCall is true. If the error
-	// has CodeOldRelease, the member is told the reason.
-	Vet(ctx context.Context, h Hello, mayCall bool) error
-}
-
-// Supported returns the highest version that the sender supports. If exact is false, that is only an upper bound.
-func (h *Hello) Supported() (v feature.Version, exact bool) {
-	switch {
-	case h.Supports != 0:
-		return h.Supports, true
-	case h.After05:
-		return feature.V06, true
-	}
-	return feature.V05, false
+	// Vet accepts a connection with a member, or refuses it with CodeOldRelease. The member is told the reason.
+	Vet(h Hello) error
 }
 
 // UseVersions makes the network check the versions of other nodes. It has to be called before Start.
@@ -45,10 +25,7 @@ func (n *Network) DropOlder(v feature.Version) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for conn, with := range n.open {
-		if with == nil || with.Kind == kindProbe { // a probe waits for the reason
-			continue
-		}
-		if supported, _ := with.Supported(); supported < v {
+		if with != nil && with.Kind != kindProbe && with.Supports < v { // a probe waits for the reason
 			_ = conn.Close()
 		}
 	}
@@ -73,7 +50,5 @@ func (n *Network) checkVersion(other *Hello, kind string, dialled bool) error {
 	if dialled && kind == kindProbe { // an error would end the start of this node
 		return nil
 	}
-	// The sender of a probe answers no calls yet, and a call needs the connection that is being dialled for it.
-	mayCall := kind != kindProbe && !(dialled && kind == kindCalls)
-	return (*v).Vet(n.life, *other, mayCall)
+	return (*v).Vet(*other)
 }

@@ -79,8 +79,6 @@ const (
 	KindTxnStep    Kind = 40
 	KindTxnProduce Kind = 41 // as KindResumable: refused unless the producer has an open transaction in the partition
 
-	// The further kinds may be proposed only if the version of the cluster has their feature.
-
 	KindDeleteTopicByID Kind = 43 // topic ID
 
 	// These are for the writes of SQL statements.
@@ -90,6 +88,8 @@ const (
 	// These are for moments.
 	KindTimedStep Kind = 46 // commit time, then as KindTxnStep, whose action may also be TxnPrepare
 	KindAdvance   Kind = 47 // time: log time becomes at least that
+
+	// A further kind needs a feature.Feature, and may be proposed only if the version of the cluster has it.
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.

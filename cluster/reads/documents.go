@@ -68,8 +68,7 @@ func (e Expired) In(r *Replica) (bool, error) {
 type Docs struct {
 	Prefix, After string
 	Limit         int
-	// MaxBytes ends the answer with the first document that does not fit, see Fitting; 0 = no limit. Releases up to 0.6
-	// ignore it.
+	// MaxBytes ends the answer with the first document that does not fit, see Fitting; 0 = no limit.
 	MaxBytes int64
 }
 

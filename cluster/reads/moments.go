@@ -6,7 +6,7 @@ import (
 	"leat/log"
 )
 
-// Ends reads where some partitions end at a moment, see fsm.Store.Ends. Nodes up to release 0.5 do not know this read.
+// Ends reads where some partitions end at a moment, see fsm.Store.Ends.
 type Ends struct {
 	IDs     []state.PartitionID
 	Sources []string

@@ -117,10 +117,9 @@ type SlotPage struct {
 	Next      string // SlotScan.From of the next page, "" after the last one
 	Lost      bool   // the replica does not know what has changed
 	Fenced    bool   // at least one of the slots is fenced
-	Left      uint64 // the last version at which one of them was fenced
 	Version   uint64 // of the last change in the shard
 	LogTimeMs int64
-	// Lefts has Left for each fenced slot by its number. Only NoDocs sets it, and nodes of release 0.3 never do.
+	// Lefts has state.Slot.Left for each fenced slot by its number. Only NoDocs sets it.
 	Lefts map[int]uint64
 }
 
@@ -130,7 +129,7 @@ func (d SlotDocs) In(r *Replica) (a SlotPage, err error) {
 		lefts := map[int]uint64{}
 		for _, number := range d.Scan.Numbers {
 			if slot, _ := s.Slots.Find(number); !slot.Serves() {
-				a.Fenced, a.Left, lefts[number] = true, max(a.Left, slot.Left), slot.Left
+				a.Fenced, lefts[number] = true, slot.Left
 			}
 		}
 		a.Version, a.LogTimeMs = s.DocVersion(), s.LogTimeMs()

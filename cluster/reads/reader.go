@@ -58,7 +58,7 @@ func (r *Request) Reserve(pool *memory.Pool) int64 {
 type Result struct {
 	Answer any
 	Index  uint64 // raft index of the last entry that the answer may include
-	LogMs  int64  // log time after the read; releases 0.5 and 0.6 send 0
+	LogMs  int64  // log time after the read
 	Fenced bool   // partitions have moved from the shard, or are about to
 
 	Prefetched map[int]any // by position in Request.Prefetch

@@ -79,7 +79,6 @@ func Register() {
 	register[int64]("hidden", Hidden{})
 	register[Silent]("silence", Silence{})
 	register[bool]("arrival", Arrival{})
-	register[[]uint64]("topics", Topics(0))
 	register[Offset]("committed", Committed{})
 	register[[]string]("groups", Groups{})
 	register[Leases]("leasable", Leasable{})

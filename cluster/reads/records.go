@@ -49,7 +49,7 @@ type Records struct {
 	ID       state.PartitionID
 	From     log.Offset
 	MaxBytes int
-	Unpacked bool // return what log.Partition.Read does instead, which has no packed batches
+	Unpacked bool // return what log.Partition.Read does instead, which has no packed batches; needs an Isolation
 	// With an Isolation other than Unfiltered, the answer is for log.DecodeFrames, and may have parts of frames.
 	Isolation Isolation
 }
@@ -68,10 +68,6 @@ func (d Records) In(r *Replica) ([]byte, error) {
 	if d.Isolation != Unfiltered {
 		frames, err := d.Of(r.Store, p, nil)
 		return frames.Encode(), err
-	}
-	if d.Unpacked {
-		frames, err := p.Read(d.From, d.MaxBytes, nil)
-		return frames.Stored(), err
 	}
 	frames, err := p.ReadStored(d.From, d.MaxBytes, nil)
 	if fault.KindOf(err) == fault.Corrupt {
@@ -185,10 +181,3 @@ func (a Arrival) In(r *Replica) (bool, error) {
 	}
 	return a.Isolation.end(r.Store.Visibility(a.ID, p)) > a.After, nil
 }
-
-// Topics reads the IDs of the topics with partitions in the shard. It has no arguments. Only nodes of release 0.3
-// send it.
-type Topics int
-
-// In implements Read.
-func (Topics) In(r *Replica) ([]uint64, error) { return r.Store.TopicIDs(), nil }

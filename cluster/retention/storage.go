@@ -306,7 +306,7 @@ func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
 	if in.Reader.IsCurrent() || s.config.Peers.IsLone() {
 		return s.Reclaim(id)
 	}
-	// Best effort: the records are already trimmed, so ignore errors. A leader on an older release may lack this RPC.
+	// Best effort: the records are already trimmed, so ignore errors.
 	_ = s.config.Peers.Network.Call(ctx, s.config.Peers.Name(in.Leader().ID), "Reclaim", id, new(int))
 	return nil
 }

@@ -86,7 +86,7 @@ func (r *Router) stillWanted(ctx context.Context, s *shards.Shard, lead *shards.
 const lateAfter = 500 * time.Millisecond
 
 // Ticket accompanies a forwarded command, so that the leader can detect a late command and ask the sender whether to
-// still execute it. Nodes of release 0.5 and earlier send the zero Ticket.
+// still execute it.
 type Ticket struct {
 	Sender, Number uint64
 	SentMs         int64 // the send time, converted to the leader's clock and never overestimated; 0 if unknown

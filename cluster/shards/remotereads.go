@@ -7,7 +7,6 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/reads"
-	"leat/internal/feature"
 	"leat/internal/memory"
 )
 
@@ -34,9 +33,6 @@ func (set *Set) readRemote(ctx context.Context, id uint64, r *reads.Request) (re
 		}
 	}
 	r.TimeoutMs = TimeoutMs(ctx)
-	if !set.Version().Has(feature.Prefetch) {
-		r.Prefetch = nil
-	}
 	var a ReadReply
 	if err := set.peers.Network.CallLarge(ctx, set.peers.Name(from), "Read", r, &a); err != nil {
 		return reads.Result{}, raftfault.NoQuorum(err)

@@ -18,7 +18,6 @@ import (
 	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/reads"
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -30,9 +29,6 @@ type Set struct {
 	// so that a name stays in its shard when shards are added.
 	InitialCount int
 	Health       *Health
-	// Version returns the cluster's feature version, which says what features may be used. The field is set before the
-	// node connects to its peers.
-	Version func() feature.Version
 
 	peers *members.Peers // used to read shards that have no local replica
 	scope *reads.Scope   // owns the goroutines of background reads; closed when the node stops

@@ -1,7 +1,6 @@
 package split
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,7 +70,7 @@ func (m *slots) run(ctx context.Context) error {
 func (m *slots) settleSlots(ctx context.Context, fenced reads.SlotPage) error {
 	byLeft := map[uint64][]int{}
 	for _, number := range m.numbers {
-		left := cmp.Or(fenced.Lefts[number], fenced.Left)
+		left := fenced.Lefts[number]
 		byLeft[left] = append(byLeft[left], number)
 	}
 	for _, left := range slices.Sorted(maps.Keys(byLeft)) {

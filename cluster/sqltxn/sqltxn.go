@@ -20,9 +20,7 @@ import (
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/cluster/transactions"
-	"leat/cluster/version"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
@@ -51,7 +49,6 @@ type Manager struct {
 	topics       LockedPartitions
 	shards       *shards.Set
 	router       *routing.Router // forwards commands to the shard's leader
-	version      *version.Tracker
 	participants *participants.Partitions
 	coordinator  *transactions.Coordinator
 }
@@ -67,19 +64,12 @@ type LockedPartitions interface {
 // NewManager returns the Manager of a node. The router must be one that forwards commands to the leader, instead of
 // failing with NotLeader.
 func NewManager(
-	topics LockedPartitions, set *shards.Set, forwarding *routing.Router, version *version.Tracker,
+	topics LockedPartitions, set *shards.Set, forwarding *routing.Router,
 	participants *participants.Partitions, coordinator *transactions.Coordinator,
 ) *Manager {
 	return &Manager{
-		topics: topics, shards: set, router: forwarding, version: version,
-		participants: participants, coordinator: coordinator,
+		topics: topics, shards: set, router: forwarding, participants: participants, coordinator: coordinator,
 	}
-}
-
-// CheckLocks returns Unavailable "not_ready" if the cluster version does not yet support statement locks and
-// transactions with preconditions on partitions (bus.Txn.Expects).
-func (l *Manager) CheckLocks(ctx context.Context) error {
-	return l.version.Require(ctx, feature.StatementLocks)
 }
 
 // Lock locks the given partitions of a topic. The error is bus.CodePartitionLocked if other locks were not released in
@@ -97,9 +87,6 @@ func (l *Manager) BeginPassing(ctx context.Context, topic bus.Topic, partitions 
 func (l *Manager) begin(ctx context.Context, prefix string, topic bus.Topic, partitions []int32) (bus.Lock, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	if err := l.CheckLocks(ctx); err != nil {
-		return nil, err
-	}
 	ids, shardIDs := make([]state.PartitionID, len(partitions)), make([]uint64, len(partitions))
 	for i, p := range partitions {
 		ids[i] = state.PartitionID{Topic: topic.ID, Partition: p}

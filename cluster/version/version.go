@@ -21,8 +21,7 @@ import (
 )
 
 const (
-	// versionKey is the key of the document in the metadata shard that stores the cluster version as one byte. Releases
-	// up to 0.6 read and raise the same document.
+	// versionKey is the key of the document in the metadata shard that stores the cluster version as one byte.
 	versionKey = "commands"
 	// raiseTimeout is how long a starting node waits for the leader to raise the version. The wait is limited because
 	// the leader cannot raise the version unless it reaches all members.
@@ -38,10 +37,11 @@ const (
 //
 //  1. A new cluster stores its first version together with its ID, see FirstDoc. No node is ready before that.
 //  2. After that, only the leader of the metadata shard raises the version, and only to one that every member has just
-//     reported as supported. As an exception, any node of release 0.5 or 0.6 raises it when it first needs a feature.
-//  3. A node uses the highest version that it finds in its own metadata or in another member's status. Either has been
-//     committed by raft, so its features are safe to use. The node disconnects from nodes that do not support this
-//     version, see compatibility.go.
+//     reported as supported. The exception is a version below feature.Oldest, which any node raises to that, even while
+//     members are down. See CheckOthers and storeOldest.
+//  3. A node uses the highest version that it finds in its own metadata or in another member's status. Either is
+//     feature.Oldest or has been committed by raft, so its features are safe to use. The node disconnects from nodes
+//     that do not support this version, see compatibility.go.
 //
 // A node without a cluster uses the version of its own release, and does not store it.
 type Tracker struct {
@@ -59,22 +59,23 @@ func NewTracker(
 ) *Tracker {
 	v := &Tracker{Supported: supported, peers: peers, shards: set, obstacles: obstacles}
 	v.started = make(chan struct{})
-	v.known.Store(uint32(feature.Oldest))
 	if !clustered {
 		v.known.Store(uint32(supported))
 	}
 	return v
 }
 
-// Metadata gives the Tracker access to the metadata shard, so that it can raise the cluster version. An implementation
-// must not forward writes to another leader, because the delayed write of a former leader could lower the version.
+// Metadata gives the Tracker access to the metadata shard, so that it can raise the cluster version.
 type Metadata interface {
 	// IsFounded reports whether the cluster has stored its ID and its first version.
 	IsFounded() bool
 	// ListVersion returns the version of the document that stores the member list. The read is linearizable.
 	ListVersion(ctx context.Context) (uint64, error)
-	// Transact commits a transaction, even if a disk is full.
+	// Transact commits a transaction, even if a disk is full. It fails unless this node leads the shard, because the
+	// delayed write of a former leader could lower the version.
 	Transact(ctx context.Context, t bus.Txn) error
+	// Forward is like Transact, but sends the transaction to the leader.
+	Forward(ctx context.Context, t bus.Txn) error
 }
 
 // Refresh implements members.Versions.
@@ -87,7 +88,8 @@ func (v *Tracker) FirstDoc() bus.Doc {
 	return Doc(max(first, v.Active()))
 }
 
-// Active returns the cluster version, as far as this node knows it.
+// Active returns the cluster version, as far as this node knows it. It is at least feature.Oldest once CheckOthers has
+// succeeded.
 func (v *Tracker) Active() feature.Version {
 	if feature.Version(v.known.Load()) < v.Supported && !v.shards.Health.DiskHangs() {
 		v.learn(v.Stored())
@@ -131,28 +133,19 @@ func (v *Tracker) Await(ctx context.Context) error {
 	return raftfault.NoQuorum(errors.New("the node does not know the version of the cluster yet"))
 }
 
-// Confirmed returns the cluster version, for a caller that needs the feature f. If the cached version lacks f, it may
-// be stale, so Confirmed first catches up with the metadata shard. If f was enabled before the call, the result is
-// guaranteed to include it.
-func (v *Tracker) Confirmed(ctx context.Context, f feature.Feature) (feature.Version, error) {
-	if active := v.Active(); active.Has(f) {
-		return active, nil
+// Require returns Unavailable "not_ready" if the cluster version lacks f, or another error if the version cannot be
+// confirmed. The cached version may be stale, so Require catches up with the metadata shard before it refuses.
+func (v *Tracker) Require(ctx context.Context, f feature.Feature) error {
+	if v.Active().Has(f) {
+		return nil
 	}
 	if err := v.Await(ctx); err != nil {
-		return 0, err
-	}
-	err := v.shards.ConfirmShard(ctx, bus.MetaShard)
-	return v.Active(), err
-}
-
-// Require returns Unavailable "not_ready" if the cluster version lacks f, or another error if the version cannot be
-// confirmed.
-func (v *Tracker) Require(ctx context.Context, f feature.Feature) error {
-	active, err := v.Confirmed(ctx, f)
-	if err != nil {
 		return err
 	}
-	return active.Require(f)
+	if err := v.shards.ConfirmShard(ctx, bus.MetaShard); err != nil {
+		return err
+	}
+	return v.Active().Require(f)
 }
 
 // supportedByAll returns the highest version that this node and all reachable members support. complete is true if all
@@ -170,8 +163,8 @@ func (v *Tracker) supportedByAll() (lowest feature.Version, complete bool) {
 }
 
 // FinishStartup releases the callers of Await. Call it once the node has caught up with the metadata shard and knows
-// the ID of the cluster. If this node is the last member to be upgraded, it first waits until the version is raised, so
-// that the upgrade is complete when the node is ready.
+// the ID of the cluster. It first waits for a raise that is due, so that the upgrade is complete when the last member
+// is ready.
 func (v *Tracker) FinishStartup(ctx context.Context) {
 	defer close(v.started)
 	if v.Active() >= v.Supported {
@@ -181,22 +174,51 @@ func (v *Tracker) FinishStartup(ctx context.Context) {
 	defer cancel()
 	v.peers.PollAll(ctx)
 	for range tick.Every(ctx, raisePoll) {
-		if next, complete := v.supportedByAll(); !complete || next <= v.Active() {
+		next, complete := v.supportedByAll()
+		if v.Stored() >= feature.Oldest && (!complete || next <= v.Active()) {
 			return
 		}
 	}
 }
 
-// Run runs until ctx ends. While this node leads the metadata shard, it raises the version whenever all members support
-// a higher one.
+// Run runs until ctx ends. It first makes sure that at least feature.Oldest is stored. Then, while this node leads the
+// metadata shard, it raises the version whenever all members support a higher one.
 func (v *Tracker) Run(ctx context.Context, meta Metadata, logger *slog.Logger) {
+	const task = "raise the version of the cluster"
 	for range tick.Every(ctx, members.PollEvery) {
+		if v.Stored() < feature.Oldest {
+			v.obstacles.Report(task, 0, v.storeOldest(ctx, meta))
+			continue
+		}
 		var err error
 		if next, complete := v.supportedByAll(); complete && next > v.Stored() && v.shards.Meta().Leads() {
 			err = v.raise(ctx, meta, logger)
 		}
-		v.obstacles.Report("raise the version of the cluster", 0, err)
+		v.obstacles.Report(task, 0, err)
 	}
+}
+
+// storeOldest makes one attempt to replace a stored version below feature.Oldest. The members that still run that
+// release have learned the version from this node, but would forget it in a restart, and then pass entries that use its
+// features to an older member. They do not store it themselves while a member is down, so any node may write it.
+func (v *Tracker) storeOldest(ctx context.Context, meta Metadata) error {
+	shard := v.shards.Meta()
+	if !shard.CaughtUp.Load() || !meta.IsFounded() {
+		return nil
+	}
+	old, _ := shard.Store.Doc(versionKey)
+	if v.Stored() >= feature.Oldest { // read after old, so that the fence keeps the write from lowering the version
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
+	defer cancel()
+	err := meta.Forward(ctx, bus.Txn{
+		Shard: bus.MetaShard, Fence: &bus.Fence{Key: versionKey, Version: old.Version}, Puts: []bus.Doc{Doc(feature.Oldest)},
+	})
+	if fault.CodeOf(err) == "fenced" { // another node was faster
+		return nil
+	}
+	return err
 }
 
 // raise makes one attempt to store the highest version that all members support.

@@ -14,12 +14,12 @@ import (
 func (e *runningNode) wireSources(c Settings, subjects *registry.Registry, logger *slog.Logger) {
 	own, kinds := e.node.Forwarding, c.Machine.Databases
 	if kinds == nil {
-		kinds = c.outside.SourceKinds(kafka.Cluster{Topics: own.Topics, Registry: subjects, Version: own.Admin.Version})
+		kinds = c.outside.SourceKinds(kafka.Cluster{Topics: own.Topics, Registry: subjects})
 	}
 	e.sources = source.NewManager(source.Config{
 		Node:     supervisor.Node{Leaders: e.node.Leaders, Clock: e.clock, Logger: logger},
 		NodeName: c.NodeID, Topics: own.Topics, Docs: own.Documents, Stores: e.stores,
-		Kinds: kinds, Memory: e.memory.Pool(memory.QueryBuffers), Version: own.Admin.Version,
+		Kinds: kinds, Memory: e.memory.Pool(memory.QueryBuffers),
 		Readers:        e.manager.Dependencies.TopicReaders,
 		MaxRecordBytes: c.Limits.WithDefaults().RecordBytes,
 	})

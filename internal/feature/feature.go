@@ -1,45 +1,23 @@
 package feature
 
-// Feature names something that a cluster may use from some version on. Its number is neither stored nor sent.
-type Feature uint8
+import "leat/internal/fault"
 
-// The features, which definitions describes. Every version has None.
-const (
-	None Feature = iota
-
-	TopicIDs
-	ConsumerProtocol
-	StatementLocks
-	Moments
-
-	LeaderEpochs
-	FetchByTopicID
-	ScramSeed
-	Prefetch
-	KafkaConnectors
-	CutBases
-
-	count
-)
-
-// definitions has the first version of each feature, and a text that completes "release 0.5 has no".
-var definitions = [count]struct {
-	since Version
-	text  string
-}{
-	TopicIDs:         {V06, "topic IDs"},
-	ConsumerProtocol: {V06, "group.protocol=consumer"},
-	StatementLocks:   {V06, "locks for statements"},
-	Moments:          {V06, "reads at one moment"},
-
-	LeaderEpochs:   {V07, "leader epochs"},
-	FetchByTopicID: {V07, "fetches by topic ID"},
-	ScramSeed:      {V07, "seed for the salts of SCRAM"},
-	Prefetch:       {V07, "prefetching of reads"},
-
-	KafkaConnectors: {V07, "sources or sinks for Kafka"},
-	CutBases:        {V07, "cuts that list only the changed tables"},
+// Feature is something that a cluster may use from some version on. It is neither stored nor sent.
+//
+// Each feature is a variable in this file, until Oldest reaches its version.
+type Feature struct {
+	Since Version
+	Name  string // completes "release 0.7 has no"
 }
 
-// String returns the name of the feature in messages.
-func (f Feature) String() string { return definitions[f].text }
+// Has reports whether a cluster of version v may use f.
+func (v Version) Has(f Feature) bool { return v >= f.Since }
+
+// Require returns Unavailable "not_ready" if v lacks f.
+func (v Version) Require(f Feature) error {
+	if v.Has(f) {
+		return nil
+	}
+	return fault.New(fault.Unavailable, "not_ready",
+		"release %s has no %s, and the cluster still has that version: finish the upgrade of the cluster first", v, f.Name)
+}

@@ -228,7 +228,7 @@ type Txn struct {
 	Trims   []Trim   // logical truncations
 	// Follows, if not nil, refuses the transaction like a Fence unless the document with this key has this value. So a
 	// writer can send a transaction before it knows the version that its previous one has given the document. It does not
-	// go with Fence, Copy or Reassign, and nodes of release 0.4 do not support it.
+	// go with Fence, Copy or Reassign.
 	Follows *Doc
 	// Expects refuses the transaction with CodePartitionChanged or CodePartitionLocked unless all expectations hold. Their
 	// partitions are in Shard. It does not go with Follows, Copy or Reassign.
@@ -241,7 +241,7 @@ type Txn struct {
 }
 
 // Copy appends records with values that the shard already has, in partition 0 of a topic, so that they are not
-// replicated again. Nodes of release 0.1 do not support it.
+// replicated again.
 type Copy struct {
 	Topic   string
 	From    log.Offset // of value number 0
@@ -402,6 +402,6 @@ type Member struct {
 type Disk struct {
 	Free, Total, Reserve int64
 	// Full is true while the node refuses writes for lack of space, and for a while after it has refused one although
-	// more than Reserve was free. Nodes of release 0.7 and earlier leave it false.
+	// more than Reserve was free. Nodes of release 0.7 leave it false.
 	Full bool
 }

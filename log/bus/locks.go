@@ -7,8 +7,7 @@ import (
 	"leat/log"
 )
 
-// A statement of SQL writes with a Txn if its records are few and in one shard, and otherwise under a Lock. Nodes up to
-// release 0.5 support neither a Lock nor the expectations of a Txn.
+// A statement of SQL writes with a Txn if its records are few and in one shard, and otherwise under a Lock.
 
 // These are the codes of Conflicts after which nothing has been written, so that the statement can be run again.
 const (

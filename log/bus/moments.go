@@ -9,8 +9,7 @@ import (
 // A moment is a multiple of MomentMs in log time. It has the records that were appended before that time, except those
 // of transactions that had not been committed then. All replicas of a partition find the same offset for it.
 //
-// A transaction over several shards has one commit time in all of them, so no moment has a part of it. Nodes up to
-// release 0.5 have no moments.
+// A transaction over several shards has one commit time in all of them, so no moment has a part of it.
 
 // MomentMs is the distance between two moments.
 const MomentMs = 50

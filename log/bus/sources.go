@@ -139,8 +139,7 @@ type TopicCut struct {
 	// belong together with the offsets of the other topics.
 	Whole bool `json:"whole,omitempty"`
 	// PendingColumns names the columns that have been added, dropped or renamed, while some rows before End do not show
-	// that yet. The table is not whole for a reader of one of them, or of whole rows. It is empty while the cluster has a
-	// node of release 0.4.
+	// that yet. The table is not whole for a reader of one of them, or of whole rows.
 	PendingColumns []string `json:"pending_columns,omitempty"`
 	// SchemaVersion counts the changes of the columns, their enums and the key before End. The description of the table
 	// has the same number, unless it is from another time. It is 0 before the first change, and if release 0.4 has written

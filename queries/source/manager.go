@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/internal/memory"
 	"leat/log/bus"
@@ -45,7 +44,6 @@ type Config struct {
 	Stores   localstore.Folder
 	Memory   *memory.Pool // counts the buffers of the sources
 	Kinds    []Kind
-	Version  feature.Source
 	// Readers returns the names of the queries that read one of the topics, sorted. It may be nil.
 	Readers        func(topics []string) ([]string, error)
 	MaxRecordBytes int

@@ -18,8 +18,8 @@ type Point struct {
 	ClockMs  int64  // a time of the database after that position
 }
 
-// isIn reports whether a cut has all transactions before the point. While a node of release 0.5 or earlier runs the
-// source, its cuts have only the clock, which passes the point within a tick.
+// isIn reports whether a cut has all transactions before the point. A cut without a position, see
+// bus.Cut.Position, is compared by its clock.
 func (p Point) isIn(cut bus.Cut) bool {
 	if cut.Position == 0 {
 		return cut.ClockMs > p.ClockMs

@@ -69,7 +69,7 @@ func (d *driver) Run(ctx context.Context, r source.Run) error {
 	}
 	w, err := store.Open(ctx, store.Config{
 		Source: e.Spec.Name, Shard: r.Shard, Tables: e.Topics(), Topics: d.host.Topics, Docs: d.host.Docs,
-		Folder: d.host.Stores, Memory: d.host.Memory, Logger: r.Logger, Version: d.host.Version,
+		Folder: d.host.Stores, Memory: d.host.Memory, Logger: r.Logger,
 	})
 	if err != nil {
 		return err

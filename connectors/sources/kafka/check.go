@@ -14,7 +14,6 @@ import (
 	"leat/codecs/registry"
 	"leat/connectors/kafkaconn"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/suggest"
 	"leat/log/bus"
 	"leat/queries/source"
@@ -63,10 +62,6 @@ type check struct {
 // Check asks Kafka only about new topics unless all is set, so that an edit can remove a topic while Kafka is down.
 func (d *driver) Check(ctx context.Context, draft, old *source.Entry, all bool) (source.Checked, error) {
 	c := &check{driver: d, Checked: source.Checked{Entry: draft}}
-	if err := d.cluster.Version.Get().Require(feature.KafkaConnectors); err != nil {
-		c.problem(nil, "%v", err)
-		return c.Checked, nil
-	}
 	var before []*mirror
 	if old != nil {
 		before = mirrorsOf(old)

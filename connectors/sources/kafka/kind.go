@@ -13,7 +13,6 @@ import (
 	"leat/codecs/registry"
 	"leat/connectors/kafkaconn"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/source"
 )
@@ -30,7 +29,6 @@ type MirrorAdmin interface {
 type Cluster struct {
 	Topics   MirrorAdmin
 	Registry *registry.Registry
-	Version  feature.Source
 }
 
 // NewKind returns the kind of source. connections may be nil.

@@ -3,12 +3,8 @@ package kafka
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
-	"leat/queries/node/supervisor"
-	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 )
 
@@ -43,24 +39,3 @@ func TestSpecs(t *testing.T) {
 		}
 	}
 }
-
-func TestOlderClusterIsRefused(t *testing.T) {
-	t.Parallel()
-	old := Cluster{Version: func() feature.Version { return feature.V06 }}
-	b := fakebus.New()
-	m := source.NewManager(source.Config{
-		Node: supervisor.Node{Clock: wallClock{}}, Topics: b, Docs: b, Kinds: []source.Kind{NewKind(nil, old)},
-	})
-	spec, err := m.Parse([]byte(`{"kafka":"prod","topics":["a"]}`), "prod")
-	if err == nil {
-		_, err = m.Create(t.Context(), spec)
-	}
-	if fault.KindOf(err) != fault.Unprocessable || !strings.Contains(err.Error(), "finish the upgrade") {
-		t.Errorf("got %v", err)
-	}
-}
-
-type wallClock struct{}
-
-func (wallClock) Now() time.Time                         { return time.Now() }
-func (wallClock) After(d time.Duration) <-chan time.Time { return time.After(d) }

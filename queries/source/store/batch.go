@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -67,7 +66,7 @@ func (w *Writer) storeBatches(version uint64) (err error) {
 			w.changed.Wait()
 		}
 		b, w.marked = w.marked, b
-		marks, cut := w.marks, w.cut.takeDocs(c.Source, c.Version.Has(feature.CutBases))
+		marks, cut := w.marks, w.cut.takeDocs(c.Source)
 		w.changed.Broadcast()
 		w.mu.Unlock()
 		if w.ctx.Err() != nil {

@@ -31,9 +31,9 @@ func (c *storedCut) set(topic uint64, at bus.TopicCut) {
 
 // takeDocs returns the documents of the next commit, and counts them as stored. A new base is due once storing old
 // changes again has cost as much as it does.
-func (c *storedCut) takeDocs(source string, supportsBase bool) (docs []bus.Doc) {
+func (c *storedCut) takeDocs(source string) (docs []bus.Doc) {
 	cut := c.Cut
-	if !supportsBase || len(c.Topics) < minTablesForBase {
+	if len(c.Topics) < minTablesForBase {
 		cut.Base = 0
 		return []bus.Doc{{Key: bus.CutKey(source), Value: bus.EncodeDoc(cut)}}
 	}

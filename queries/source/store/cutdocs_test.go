@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"testing"
 
-	"leat/internal/feature"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/node/localstore"
@@ -33,12 +32,11 @@ func newManyTables(t *testing.T, tables int) *manyTables {
 }
 
 // reopen replaces the writer by one for the first tables.
-func (m *manyTables) reopen(tables int, version feature.Version) {
+func (m *manyTables) reopen(tables int) {
 	var err error
 	m.writer, err = store.Open(m.Context(), store.Config{
 		Source: "shop", Shard: shard, Tables: m.topics[:tables], Topics: m.bus, Docs: m.bus, Memory: m.pool,
 		Folder: localstore.NewFolder(localstore.Config{MemoryBytes: 8 << 20}), Logger: slog.New(slog.DiscardHandler),
-		Version: func() feature.Version { return version },
 	})
 	m.check(err)
 	m.Cleanup(m.writer.Close)
@@ -85,7 +83,7 @@ func TestACommitWritesWhatHasChanged(t *testing.T) {
 	t.Parallel()
 	const tables, commits = 200, 200
 	m, r := newManyTables(t, tables), testenv.Rand(t)
-	m.reopen(tables, feature.Latest)
+	m.reopen(tables)
 	whole := m.commit(0)
 	for _, c := range []struct{ busy, share int }{{1, 50}, {tables, 6}} {
 		written := 0
@@ -102,11 +100,10 @@ func TestCutsContinueWithAndWithoutABase(t *testing.T) {
 	t.Parallel()
 	m := newManyTables(t, 40)
 	for _, c := range []struct {
-		tables  int
-		version feature.Version
-		base    uint64
-	}{{40, feature.V06, 0}, {40, feature.V07, 1}, {35, feature.V07, 2}, {3, feature.V07, 0}, {40, feature.V07, 3}} {
-		m.reopen(c.tables, c.version)
+		tables int
+		base   uint64
+	}{{3, 0}, {40, 1}, {35, 2}, {3, 0}, {40, 3}} {
+		m.reopen(c.tables)
 		m.commit(1)
 		m.commit(2)
 		if cut, _ := bus.DecodeDoc[bus.Cut](m.doc(bus.CutKey("shop"))); cut.Base != c.base {
@@ -118,11 +115,11 @@ func TestCutsContinueWithAndWithoutABase(t *testing.T) {
 func TestAnEarlierCutAfterANewBase(t *testing.T) {
 	t.Parallel()
 	m := newManyTables(t, 40)
-	m.reopen(40, feature.Latest)
+	m.reopen(40)
 	m.commit(0)
 	earlier := m.doc(bus.CutKey("shop"))
 	<-m.bus.Advance(shard, 1000, 0)
-	m.reopen(40, feature.Latest)
+	m.reopen(40)
 	m.commit(0)
 
 	topic, _ := m.bus.Topic(m.topics[0])

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/node/localstore"
@@ -22,10 +21,9 @@ type Config struct {
 	Topics bus.Topics
 	Docs   bus.Documents
 	// Folder gets a store whose name begins with IndexPrefix, if the Writer has to find records by their keys.
-	Folder  localstore.Folder
-	Memory  *memory.Pool // counts the buffers; may be nil
-	Logger  *slog.Logger
-	Version feature.Source
+	Folder localstore.Folder
+	Memory *memory.Pool // counts the buffers; may be nil
+	Logger *slog.Logger
 }
 
 // batchBytes is the size of the marked records from which Mark waits until they are being stored. So a Writer holds
