@@ -331,8 +331,8 @@ type newLeader struct {
 
 func shardTransfer() transport.Members {
 	return transport.Members{
-		transport.Required("shard", transport.Whole, "missing_shard", "The number of the shard is required"),
-		transport.Required("to", transport.Text, "missing_node", "The name of the node is required"),
+		transport.Required("shard", transport.Whole, "missing_shard", `Field "shard" is required: the number of the shard`),
+		transport.Required("to", transport.Text, "missing_node", `Field "to" is required: the name of the node`),
 	}
 }
 
@@ -365,7 +365,7 @@ func (h *clusterHandler) backup(req *transport.Request) error {
 	}
 	since, given := req.Params.Get("since")
 	if given && since == "" {
-		return httperror.InvalidParameter("since", "has to be the id of a backup")
+		return httperror.InvalidParameter("since", "has to be the ID of an earlier backup")
 	}
 	size, write, err := h.node.Forwarding.Backup(req.UntilShutdown(), since)
 	if err != nil {

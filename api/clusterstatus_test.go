@@ -49,7 +49,7 @@ func (n *testNode) Membership(context.Context) (bus.Membership, error) {
 
 func (n *testNode) AddMember(_ context.Context, m bus.Member, replaces uint64) (bus.Member, error) {
 	if m.ID == "a" && replaces == 0 {
-		return m, fault.New(fault.Conflict, "member_exists", "Node %q is a member, at 10.0.0.1:7001", m.ID)
+		return m, fault.New(fault.Conflict, "member_exists", "Node %q is already a member, with the address 10.0.0.1:7001", m.ID)
 	}
 	m.ReplicaID, m.State = 4+replaces, "joining"
 	return m, nil

@@ -153,7 +153,7 @@ func (h *consumeHandler) consumption(req *transport.Request) (*consumption, erro
 	}
 	timed := since != math.MinInt64
 	if timed && offset >= 0 {
-		return nil, httperror.InvalidParameter("from", "does not go with offset")
+		return nil, httperror.InvalidParameter("from", `cannot be combined with "offset"`)
 	}
 	r.from, r.resumes = log.Offset(offset), offset < 0 && !timed
 	// A group must not receive records again that it has committed, not even if it committed through another node.
@@ -179,7 +179,7 @@ func (h *consumeHandler) form(req *transport.Request, t bus.Topic) (records.Form
 		return f, err
 	}
 	if f.Base64 {
-		return f, httperror.InvalidParameter("encoding", "does not go with decode")
+		return f, httperror.InvalidParameter("encoding", `cannot be combined with "decode"`)
 	}
 	var bare *formats.Codec
 	if t.Owned { // a source writes JSON

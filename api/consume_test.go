@@ -183,7 +183,7 @@ func TestCommitRefusals(t *testing.T) {
 	}
 	s.wantError(404, "unknown_topic", "POST", "/broker/commit", `{"topic":"no","group":"g","partition":0,"offset":0}`)
 	m := s.wantError(400, "unknown_member", "POST", "/broker/commit", "{\"topic\":\"t\",\n \"ofset\":1}")
-	if m["pointer"] != "/ofset" || m["line"] != 2.0 || m["column"] != 2.0 || m["message"] != `unknown member "ofset", did you mean "offset"?` {
+	if m["pointer"] != "/ofset" || m["line"] != 2.0 || m["column"] != 2.0 || m["message"] != `unknown field "ofset", did you mean "offset"?` {
 		t.Errorf("got %v", m)
 	}
 }

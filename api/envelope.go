@@ -68,12 +68,12 @@ func (h *produceHandler) split(p *produceOptions, body []byte) ([]*log.Block, er
 		}
 		switch {
 		case partition >= p.topic.Partitions:
-			return nil, fmt.Errorf("there is no partition %d, the topic has %d, from 0; %s", partition, p.topic.Partitions,
-				repartitionAdvice)
+			return nil, fmt.Errorf("there is no partition %d, the topic has %d, numbered from 0; %s",
+				partition, p.topic.Partitions, repartitionAdvice)
 		case partition >= 0:
 			if len(key) > 0 && p.warnings == nil && partition != h.node.KeyPartition(key, p.topic.KeyHash, p.topic.Partitions) {
-				p.warnings = []string{"lines name other partitions than their keys have in this topic, so later records " +
-					"with these keys will not follow them in order; " + repartitionAdvice}
+				p.warnings = []string{"some lines name a partition that differs from the one that their key hashes to, so " +
+					"later records with these keys may be read out of order; " + repartitionAdvice}
 			}
 		case p.partition != bus.AnyPartition:
 			partition = p.partition

@@ -65,7 +65,7 @@ func TestInvalidEnvelopes(t *testing.T) {
 	s := withTopic(t, func(c *Config) { c.Limits.RecordBytes, c.Limits.BodyBytes = 100, 9000 })
 	const path = "/broker/topics/t/produce-ndjson?envelope=1"
 	for line, reason := range map[string]string{
-		`plain`: "not a JSON object", `{"key":"k"}`: `no \"value\"`, `{"value":1`: "ends", `{"value":1} {}`: "the end",
+		`plain`: "not a JSON object", `{"key":"k"}`: `\"value\" is missing`, `{"value":1`: "ends", `{"value":1} {}`: "the end",
 		`{"value":1,"header":{}}`: `did you mean \"headers\"`, `{"value":1,"partition":4}`: "the topic has 4",
 		`{"value":1,"partition":"x"}`: "whole number", `{"value":1,"partition":-1}`: "whole number",
 		`{"value":1,"headers":[]}`: "object", `{"value":1,"headers":{"a":{}}}`: `\"a\" has to be a string`,

@@ -69,7 +69,7 @@ func (h *groupHandler) commit(req *transport.Request, o *transport.Object) (a co
 	place := bus.GroupOffset{Group: m.Group, Topic: t.Name, Partition: int32(partition)}
 	switch asMember := o.HasValue("member"); {
 	case reset && asMember:
-		err = fault.New(fault.Invalid, "invalid_member", "A member of a group cannot reset it").With("pointer", "/reset")
+		err = fault.New(fault.Invalid, "invalid_member", `"reset" cannot be combined with "member"`).With("pointer", "/reset")
 	case reset:
 		if err = h.dead.EndRuns(ctx, t, m.Group, int32(partition)); err == nil {
 			err = h.node.Writer(req).ResetGroup(ctx, place, committed, nil)
@@ -120,7 +120,7 @@ func (h *groupHandler) delete(req *transport.Request) (a deletedGroup, err error
 		return a, err
 	}
 	if !known && !shared {
-		return a, fault.New(fault.NotFound, "not_found", "Group %q has committed nothing in topic %q", group, t.Name)
+		return a, fault.New(fault.NotFound, "not_found", "Group %q has no committed offsets in topic %q", group, t.Name)
 	}
 	return deletedGroup{Topic: t.Name, Group: group}, nil
 }

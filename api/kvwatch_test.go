@@ -61,7 +61,7 @@ func TestWatchSSE(t *testing.T) {
 	s.node.set(func(h *hooks) { h.forgotten = 4 })
 	s.want(200, "", "POST", "/kv/app/k", "v")
 	wantLines(t, next, "event: error",
-		`data: {"ok":false,"error":"changes_gone","message":"The changes after version 3 have been dropped: list the keys again","docs":"/docs/errors/changes_gone"}`, "")
+		`data: {"ok":false,"error":"changes_gone","message":"The changes after version 3 are no longer stored: list the keys again","docs":"/docs/errors/changes_gone"}`, "")
 	s.wantError(410, "changes_gone", "GET", "/kv/app?watch=1&after=3", "")
 	s.wantError(410, "changes_gone", "GET", "/kv/app?watch=1", "", "Last-Event-ID: 3")
 	s.wantError(400, "invalid_parameter", "GET", "/kv/app?watch=1&after=5", "")

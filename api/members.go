@@ -93,7 +93,7 @@ func (h *memberHandler) balance(req *transport.Request) (a balanceAnswer, err er
 
 func newMember() transport.Members {
 	return transport.Members{
-		transport.Required("id", transport.Text, "missing_node", "The name of the node is required"),
+		transport.Required("id", transport.Text, "missing_node", `Field "id" is required: the name of the node`),
 		transport.Optional("raft_address", transport.Text), transport.Optional("url", transport.Text),
 		transport.Optional("priority", transport.Whole), transport.Optional("replaces", transport.Whole),
 	}
@@ -127,7 +127,7 @@ func checkMember(m *bus.Member, replaces bool) error {
 		return fault.New(fault.Invalid, "invalid_member", format, args...).With("pointer", "/"+member)
 	}
 	if !node.ValidName(m.ID, maxNodeName) {
-		return bad("id", "%q is not a valid name of a node: letters, digits, dot, underscore and dash, at most %d",
+		return bad("id", "%q is not a valid node name: use letters, digits, dots, underscores and hyphens, at most %d",
 			httperror.Clip(m.ID), maxNodeName)
 	}
 	if m.RaftAddress != "" || !replaces {
@@ -135,7 +135,7 @@ func checkMember(m *bus.Member, replaces bool) error {
 		n, bound := strconv.ParseUint(port, 10, 16)
 		if err != nil || bound != nil || n == 0 || host == "" || len(m.RaftAddress) > maxAddress ||
 			strings.ContainsFunc(m.RaftAddress, notPrinted) {
-			return bad("raft_address", "The address of the raft port has to be host:port, not %q", httperror.Clip(m.RaftAddress))
+			return bad("raft_address", `"raft_address" has to be host:port, not %q`, httperror.Clip(m.RaftAddress))
 		}
 	}
 	if m.URL == "" {
@@ -144,7 +144,7 @@ func checkMember(m *bus.Member, replaces bool) error {
 	u, err := url.Parse(m.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" ||
 		u.User != nil || len(m.URL) > maxAddress {
-		return bad("url", "The address for clients has to be like http://10.0.0.4:1109, not %q", httperror.Clip(m.URL))
+		return bad("url", `"url" has to be like http://10.0.0.4:1109, not %q`, httperror.Clip(m.URL))
 	}
 	return nil
 }

@@ -183,7 +183,7 @@ func (n *testNode) DocChanges(shard, since uint64, prefix string) ([]bus.DocChan
 	changes, next, err := n.Services.DocChanges(shard, since, prefix)
 	if since < n.current().forgotten {
 		return nil, 0, fault.New(fault.OutOfRange, "changes_gone",
-			"The changes after version %d have been dropped: list the keys again", since)
+			"The changes after version %d are no longer stored: list the keys again", since)
 	}
 	return changes, next, err
 }

@@ -34,16 +34,16 @@ func TestBadParameters(t *testing.T) {
 		}
 	}
 	m := s.wantError(400, "unknown_parameter", "GET", "/broker/consume/t/g/0?ofset=3", "")
-	if m["parameter"] != "ofset" || m["message"] != `There is no parameter "ofset", did you mean "offset"?` {
+	if m["parameter"] != "ofset" || m["message"] != `Unknown parameter "ofset", did you mean "offset"?` {
 		t.Errorf("got %v", m)
 	}
 	s.wantError(400, "unknown_parameter", "GET", "/broker/topics?token=secret", "")
 	s.want(200, "", "GET", "/health?anything=1", "")
 	for _, c := range [][4]string{
-		{"GET", "/broker/consume/t/g/0?max=3", "", `There is no parameter "max"; there are offset, `},
-		{"POST", "/kv/app/k?ttl=5", "v", `There is no parameter "ttl", did you mean "ttl_ms"?`},
-		{"POST", "/broker/topics", `{"topic":"x"}`, `unknown member "topic"; there are name, partitions`},
-		{"POST", "/broker/retention", `{"topic":"t","ttl":5}`, `unknown member "ttl", did you mean "ttl_ms"?`},
+		{"GET", "/broker/consume/t/g/0?max=3", "", `Unknown parameter "max"; there are offset, `},
+		{"POST", "/kv/app/k?ttl=5", "v", `Unknown parameter "ttl", did you mean "ttl_ms"?`},
+		{"POST", "/broker/topics", `{"topic":"x"}`, `unknown field "topic"; there are name, partitions`},
+		{"POST", "/broker/retention", `{"topic":"t","ttl":5}`, `unknown field "ttl", did you mean "ttl_ms"?`},
 		{"PUT", "/kv/app/k", "v", "Method PUT is not allowed here, only GET, HEAD, POST, DELETE"},
 	} {
 		if a := s.do(c[0], c[1], strings.NewReader(c[2])); !strings.Contains(a.json(t)["message"].(string), c[3]) {

@@ -120,7 +120,8 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 		return err
 	}
 	if envelope && encoding == "b64" {
-		return httperror.InvalidParameter("encoding", `does not go with envelope, in which "value_b64" has base64`)
+		return httperror.InvalidParameter("encoding",
+			`cannot be combined with "envelope": put base64 in the field "value_b64" instead`)
 	}
 	body, bodyErr := req.ReadBody(h.limits.BodyBytes, "body_too_large")
 	if bodyErr != nil && fault.KindOf(bodyErr) != fault.TooLarge {
@@ -174,8 +175,8 @@ func (h *produceHandler) admit(req *transport.Request, repeated int64, bodyBytes
 	limit := batchShare * int64(h.limits.BodyBytes)
 	if size := repeated + int64(bodyBytes); size > limit {
 		return fault.New(fault.TooLarge, "batch_too_large",
-			"The records take %d bytes, because each repeats the key and headers of the request, and %d is the limit: send fewer lines at a time",
-			size, limit).With("limit_bytes", limit)
+			"The records take %d bytes, because each repeats the key and headers of the request; the limit is %d: send "+
+				"fewer lines at a time", size, limit).With("limit_bytes", limit)
 	}
 	return req.Reserve(repeated + int64(bodyBytes))
 }
@@ -189,7 +190,7 @@ func worse(err, bodyErr error) error {
 	return err
 }
 
-func emptyBody() error { return fault.New(fault.Invalid, "empty_body", "The body holds no record") }
+func emptyBody() error { return fault.New(fault.Invalid, "empty_body", "The body contains no records") }
 
 // options reads the path, the query parameters and the headers. It creates a missing topic if that is configured.
 func (h *produceHandler) options(req *transport.Request) (p produceOptions, err error) {
@@ -254,7 +255,7 @@ func (h *produceHandler) acks(req *transport.Request) (async, everywhere bool, e
 	rocket := mode == "rocket" || acks == "async"
 	if rocket && (mode == "sealed" || acks == "majority" || acks == "all") {
 		return false, false, httperror.InvalidParameter("acks",
-			"has to agree with mode: rocket does not wait for other nodes, sealed does")
+			`contradicts "mode": rocket means acks=async, and sealed means acks=majority or acks=all`)
 	}
 	return rocket, acks == "all" || acks == "" && !rocket && h.everywhere, nil
 }

@@ -19,7 +19,7 @@ func (h *produceHandler) produceFile(req *transport.Request, p produceOptions, f
 	_, named := req.Params.Get("file")
 	for _, other := range []string{"encoding", "envelope"} {
 		if _, given := req.Params.Get(other); given && named {
-			return httperror.InvalidParameter(other, "does not go with file, whose format is recognized")
+			return httperror.InvalidParameter(other, `cannot be combined with "file", whose format is detected automatically`)
 		}
 	}
 	block := h.block()

@@ -23,12 +23,13 @@ func (h *produceHandler) encoding(req *transport.Request) (*records.Encoding, er
 	message, hasMessage := req.Params.Get("message")
 	if !given {
 		if hasMessage {
-			return nil, httperror.InvalidParameter("message", "needs the parameter subject")
+			return nil, httperror.InvalidParameter("message", `needs the parameter "subject"`)
 		}
 		return nil, nil
 	}
 	if _, given := req.Params.Get("encoding"); given {
-		return nil, httperror.InvalidParameter("encoding", "does not go with subject, which takes rows in JSON or CSV")
+		return nil, httperror.InvalidParameter("encoding",
+			`cannot be combined with "subject", which takes rows in JSON or CSV`)
 	}
 	subject, version, err := formats.ParseSubject(text)
 	if err != nil || registry.CheckSubject(subject) != nil {
@@ -135,7 +136,7 @@ func explainConflict(err error) error {
 		return err
 	}
 	explained := *f
-	explained.Message += "; the same rows also differ if the subject has a new version: name the earlier one as " +
-		"SUBJECT:VERSION"
+	explained.Message += "; the same rows are also encoded differently once the subject has a new version: to retry, " +
+		"name the earlier version as SUBJECT:VERSION"
 	return &explained
 }

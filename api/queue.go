@@ -119,7 +119,7 @@ func (h *queueHandler) job(req *transport.Request) (j *job, wait time.Duration, 
 	}
 	if dead := groups.DeadTopic(j.topic.Name, j.name); !bus.ValidTopic(dead) {
 		return nil, 0, fault.New(fault.Invalid, "invalid_group",
-			"The names of topic and group are too long together for that of the topic %q", dead)
+			"The name of the dead-letter topic %q would be too long: use a shorter group name", dead)
 	}
 	if err := h.page(req, j.topic, &j.consumption); err != nil {
 		return nil, 0, err
@@ -283,8 +283,9 @@ func checkQueue(req *transport.Request, o *transport.Object) error {
 // leasedRecords describes a body with leased records. delay is the member with the time until they can be leased again,
 // "" if there is none.
 func leasedRecords(delay string) transport.Members {
-	const each = "Partition and offset of each record are required"
-	m := append(queueOf(), transport.Required("records", transport.List, "missing_records", "The records are required").Of(
+	const each = `Each element of "records" needs the fields "partition" and "offset"`
+	m := append(queueOf(), transport.Required("records", transport.List, "missing_records",
+		`Field "records" is required`).Of(
 		transport.Required("partition", transport.Whole, "missing_partition", each),
 		transport.Required("offset", transport.Whole, "missing_offset", each),
 		transport.Optional("attempt", transport.Whole),

@@ -92,10 +92,11 @@ func (h *retentionHandler) set(req *transport.Request, o *transport.Object) (a r
 	case "", bus.CleanupDelete, bus.CleanupCompact, bus.CleanupBoth, bus.CleanupNone:
 	default:
 		return a, fault.New(fault.Invalid, "invalid_member",
-			`"cleanup" is "delete", "compact", "compact,delete" or "none"`).With("pointer", "/cleanup")
+			`"cleanup" has to be "delete", "compact", "compact,delete" or "none"`).With("pointer", "/cleanup")
 	}
 	if !o.Has("ttl_ms") && !o.Has("max_bytes") && policy.Cleanup == "" {
-		return a, fault.New(fault.Invalid, "missing_retention", "ttl_ms, max_bytes or both are required").
+		return a, fault.New(fault.Invalid, "missing_retention",
+			`At least one of "ttl_ms", "max_bytes" and "cleanup" is required`).
 			With("pointer", "")
 	}
 	topic, partition := "*", bus.AnyPartition
@@ -108,7 +109,8 @@ func (h *retentionHandler) set(req *transport.Request, o *transport.Object) (a r
 		err = fault.New(fault.Invalid, "invalid_member", `"partition" needs a topic, not "*"`).With("pointer", "/partition")
 	}
 	if err == nil && policy.Cleanup != "" && (topic == "*" || partition != bus.AnyPartition) {
-		err = fault.New(fault.Invalid, "invalid_member", `"cleanup" is set for a whole topic`).With("pointer", "/cleanup")
+		err = fault.New(fault.Invalid, "invalid_member", `"cleanup" applies to one whole topic: name a topic other than `+
+			`"*", and leave out "partition"`).With("pointer", "/cleanup")
 	}
 	if err != nil {
 		return a, err

@@ -18,8 +18,8 @@ func retentionWarnings(n *node.Node, topic string, partition int32, request *tra
 	if err != nil || t.Owned || !policy.Cleanup.Deletes() {
 		return nil
 	}
-	const stays = `the limit "%s":%d, which was set earlier for this topic or for all, still deletes records: ` +
-		`to keep them, repeat the change with %s`
+	const stays = `the limit "%s":%d, which was set earlier for this topic or for all topics, still deletes records: ` +
+		"to keep them, repeat the change with %s"
 	// A request with nothing but null as limits asks for the more general policy.
 	inherits := (request.Has("ttl_ms") || request.Has("max_bytes")) &&
 		!request.HasValue("ttl_ms") && !request.HasValue("max_bytes")
@@ -40,8 +40,9 @@ func retentionWarnings(n *node.Node, topic string, partition int32, request *tra
 		}
 	}
 	if limited != nil {
-		warnings = append(warnings, fmt.Sprintf(`the partitions %v have lower limits of their own, which still delete `+
-			`records: %s removes those of the first`, limited, howto.InheritLimits.For(topic, fmt.Sprint(limited[0]))))
+		warnings = append(warnings, fmt.Sprintf("the partitions %v have lower limits of their own, which still delete "+
+			"records: %s removes the limits of the first of them",
+			limited, howto.InheritLimits.For(topic, fmt.Sprint(limited[0]))))
 	}
 	return warnings
 }

@@ -173,9 +173,9 @@ func TestSchemaRefusals(t *testing.T) {
 	for send, want := range map[string]string{
 		`[]`:                            `The body has to be a JSON object, not array`,
 		`"x"`:                           `The body has to be a JSON object, not string`,
-		`{"schema":12}`:                 `Member \"schema\" cannot be of the kind number`,
-		`{"schema":"","references":{}}`: `Member \"references\" cannot be of the kind object`,
-		`{"schema":"","references":[{"name":[]}]}`: `Member \"references.name\" cannot be of the kind array`,
+		`{"schema":12}`:                 `Field \"schema\" cannot be a JSON number`,
+		`{"schema":"","references":{}}`: `Field \"references\" cannot be a JSON object`,
+		`{"schema":"","references":[{"name":[]}]}`: `Field \"references.name\" cannot be a JSON array`,
 	} {
 		if got := s.wantSchemaError(400, "POST", "/subjects/s/versions", send); !strings.Contains(got, want) {
 			t.Errorf("%s: %s, want %s", send, got, want)
@@ -188,7 +188,7 @@ func TestSchemaRefusals(t *testing.T) {
 	if a.status != 200 || !strings.Contains(a.body, `"is_compatible":false,"messages":["{errorType:'READER_FIELD_MISSING_DEFAULT_VALUE'`) {
 		t.Errorf("%d %s", a.status, a.body)
 	}
-	s.want(200, `{"is_compatible":false,"messages":["the Avro schema is not JSON: offset 1: the text ends where a member name in double quotes is expected"]}`,
+	s.want(200, `{"is_compatible":false,"messages":["the Avro schema is not JSON: offset 1: the text ends where a field name in double quotes is expected"]}`,
 		"POST", "/compatibility/subjects/s/versions?verbose=1", schemaBody("{"))
 	s.node.set(func(h *hooks) { h.unsure = fault.New(fault.Unavailable, "no_quorum", "nobody answers") })
 	s.wantSchemaError(503, "GET", "/subjects", "")
@@ -370,7 +370,7 @@ func TestSchemaOfOtherLanguage(t *testing.T) {
 		schemaBody(`{"type":"object","properties":{}}`):                          `\"schemaType\": \"JSON\"`,
 		`{"schemaType":"PROTOBUF","schema":` + strconv.Quote(personSchema) + `}`: `\"schemaType\": \"AVRO\"`,
 		schemaBody(`protocol P { record R { int a; } }`):                         `idl2schemata`,
-		personSchema: `member \"schema\" is missing`,
+		personSchema: `Field \"schema\" is missing`,
 	} {
 		if got := s.wantSchemaError(42201, "POST", "/subjects/s/versions", send); !strings.Contains(got, want) {
 			t.Errorf("%s: %s, want %s", send, got, want)

@@ -74,7 +74,7 @@ func (h *shareHandler) member(req *transport.Request) (m groups.Member, err erro
 	name, ok := req.Params.Get("member")
 	if !ok {
 		return m, fault.New(fault.Invalid, "invalid_parameter",
-			"Parameter \"member\" is required, or the number of a partition after the group").With("parameter", "member")
+			`Parameter "member" is required, unless the path ends with a partition number`).With("parameter", "member")
 	}
 	m.Name = name
 	if err := checkMemberName(name); err != nil {
@@ -88,7 +88,7 @@ func (h *shareHandler) member(req *transport.Request) (m groups.Member, err erro
 func instance(req *transport.Request) (string, error) {
 	text := string(req.Header("Leat-Instance"))
 	if text != "" && !node.ValidName(text, node.MaxNameBytes) {
-		return "", fault.New(fault.Invalid, "invalid_header", "%q is not a valid value of Leat-Instance",
+		return "", fault.New(fault.Invalid, "invalid_header", "%q is not a valid value for the header Leat-Instance",
 			httperror.Clip(text))
 	}
 	return text, nil
@@ -96,7 +96,7 @@ func instance(req *transport.Request) (string, error) {
 
 func checkMemberName(name string) error {
 	if !node.ValidName(name, node.MaxNameBytes) {
-		return fault.New(fault.Invalid, "invalid_parameter", "%q is not a valid name of a member", httperror.Clip(name)).
+		return fault.New(fault.Invalid, "invalid_parameter", "%q is not a valid member name", httperror.Clip(name)).
 			With("parameter", "member")
 	}
 	return nil
@@ -285,8 +285,8 @@ func (p *poll) appendEnd(out []byte) []byte {
 		out = appendField(out, "past_end", p.pastEnd)
 	}
 	if p.overtaken {
-		out = append(out, `,"warnings":["another call with this member name has received the records; `+
-			`give each consumer a name of its own"]`...)
+		out = append(out,
+			`,"warnings":["another call with this member name has received the records; give each consumer its own name"]`...)
 	}
 	return append(node.AppendStale(appendHolds(out, p.holds), p.stale), '}')
 }

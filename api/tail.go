@@ -121,7 +121,7 @@ func resumedOffsets(req *transport.Request, t bus.Topic) ([]log.Offset, error) {
 	}
 	list := strings.Split(strings.Trim(text, "[]"), ",")
 	if len(list) > int(t.Partitions) {
-		return nil, httperror.InvalidParameter(name, "has %d offsets, and the topic has %d partitions", len(list),
+		return nil, httperror.InvalidParameter(name, "has %d offsets, but the topic has only %d partitions", len(list),
 			t.Partitions)
 	}
 	offsets := make([]log.Offset, t.Partitions)
@@ -181,8 +181,8 @@ func (f *tail) stale() *monitor.Stale {
 
 // gone returns the error for a cursor whose next record has been deleted.
 func (c *cursor) gone(first log.Offset) *fault.Error {
-	return fault.New(fault.OutOfRange, "offset_out_of_range", "Offset %d is deleted, the first record has offset %d",
-		c.next, first).
+	return fault.New(fault.OutOfRange, "offset_out_of_range",
+		"Offset %d has been deleted; the first available offset is %d", c.next, first).
 		With("first_offset", int64(first)).With("partition", c.partition)
 }
 

@@ -64,7 +64,7 @@ func (h *topicHandler) create(req *transport.Request, o *transport.Object) (a cr
 	if o.HasValue("key_hash") {
 		hash, known := bus.ParseKeyHash(o.String("key_hash"))
 		if !known {
-			return a, fault.New(fault.Invalid, "invalid_member", `"key_hash" is "xxhash", "murmur2" or "crc32"`).
+			return a, fault.New(fault.Invalid, "invalid_member", `"key_hash" has to be "xxhash", "murmur2" or "crc32"`).
 				With("pointer", "/key_hash")
 		}
 		create = func(ctx context.Context, name string, partitions int32) (bus.Topic, error) {
@@ -92,7 +92,7 @@ type grownTopicAnswer struct {
 
 func grownTopic() transport.Members {
 	return transport.Members{transport.Required("partitions", transport.Whole, "missing_partition",
-		"The number of partitions is required")}
+		`Field "partitions" is required`)}
 }
 
 // update answers PATCH /broker/topics/{topic}.

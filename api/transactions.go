@@ -135,7 +135,8 @@ func (h *transactionHandler) describe(
 // namedTransaction is the body of a call about a transaction. The ID is not in the path, because it can be any text.
 func namedTransaction() transport.Members {
 	return transport.Members{
-		transport.Required("transactional_id", transport.Text, "missing_transactional_id", "A transactional ID is required"),
+		transport.Required("transactional_id", transport.Text, "missing_transactional_id",
+			`Field "transactional_id" is required`),
 	}
 }
 

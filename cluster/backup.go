@@ -125,11 +125,11 @@ func (a *Admin) loadBackupRecord(ctx context.Context, id string) (p backupRecord
 	}
 	d, found := a.shards.Meta().Store.Doc(backup.DocumentPrefix + id)
 	if !found {
-		return p, fault.New(fault.Conflict, "unknown_backup", "This cluster did not make the backup %s, or has been "+
-			"restored from another one since, or it is more than a year old: make a full backup", id)
+		return p, fault.New(fault.Conflict, "unknown_backup", "The backup %s is unknown: it is from another cluster, "+
+			"from before a restore, or more than a year old; make a full backup", id)
 	}
 	if err := json.Unmarshal(d.Value, &p); err != nil || len(p.LogTimesMs) == 0 {
-		return p, fault.New(fault.Corrupt, "corrupt", "the document about the backup %s does not decode", id)
+		return p, fault.New(fault.Corrupt, "corrupt", "the stored metadata of the backup %s cannot be decoded", id)
 	}
 	return p, nil
 }

@@ -124,7 +124,7 @@ func testBackupsWhileMembersChange(t *testing.T) {
 	write("a leaves")
 	testenv.Eventually(t, "the removal waits for the backup", func() bool {
 		return slices.ContainsFunc(g.nodes[g.leader(bus.MetaShard)].obstacles.List(), func(o bus.Obstacle) bool {
-			return strings.Contains(o.Reason, `node "a" leaves once the backup`)
+			return strings.Contains(o.Reason, `node "a" will leave when the running backup`)
 		})
 	})
 	finish()

@@ -170,7 +170,7 @@ type memberStore struct{ *Admin }
 func (s memberStore) Read(ctx context.Context) (list membership.List, version uint64, err error) {
 	if s.peers.IsLone() {
 		return list, 0, fault.New(fault.Conflict, "not_clustered",
-			"This node runs alone: a cluster is started with a list of nodes")
+			"This node is not part of a cluster: a cluster is started with --nodes")
 	}
 	if err := s.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return list, 0, err

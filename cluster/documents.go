@@ -179,10 +179,10 @@ func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.Tx
 	switch r.Code {
 	case proposal.Fenced:
 		if t.Follows != nil {
-			return bus.TxnResult{}, fault.New(fault.Conflict, "fenced", "document %q has another value", t.Follows.Key)
+			return bus.TxnResult{}, fault.New(fault.Conflict, "fenced", "%q was changed by another writer", t.Follows.Key)
 		}
 		return bus.TxnResult{}, fault.New(fault.Conflict, "fenced",
-			"document %q has version %d, not %d", t.Fence.Key, w.Uint(), t.Fence.Version)
+			"%q was changed by another writer: it has version %d, not %d", t.Fence.Key, w.Uint(), t.Fence.Version)
 	case proposal.Keyless:
 		return bus.TxnResult{}, raftfault.Keyless()
 	case proposal.NotOpen:

@@ -85,7 +85,7 @@ func (c *Consumers) admitGroup(ctx context.Context, s *shards.Shard, id state.Gr
 		have, err := reads.Do(ctx, s.Reader, reads.Committed{Group: id})
 		if err == nil && !have.Known && !have.Pending && have.Groups >= c.config.MaxGroups {
 			err = fault.New(fault.Exhausted, "quota_exceeded",
-				"There are %d group offsets in this shard, which is the limit", c.config.MaxGroups)
+				"This shard has %d group offsets, which is the limit: delete unused groups", c.config.MaxGroups)
 		}
 		return err
 	})

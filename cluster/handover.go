@@ -56,7 +56,7 @@ func (l *Leaders) transfer(ctx context.Context, r *routing.Router, shard, replic
 		case <-time.After(members.PollEvery):
 		case <-ctx.Done():
 			return fault.New(fault.Unavailable, raftfault.CodeNoQuorum,
-				"shard %d has not moved to %q in time", shard, l.peers.Name(replica))
+				"timed out moving the leadership of shard %d to %q", shard, l.peers.Name(replica))
 		}
 	}
 }

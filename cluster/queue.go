@@ -49,7 +49,8 @@ func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, 
 	lease := proposal.Lease{ID: groupID(topic, g), End: ready.End, Limit: limit, ForMs: forMs}
 	if ready.Total >= maxLeases {
 		return nil, fault.New(fault.Exhausted, "quota_exceeded",
-			"Work queues have handed out %d records of this shard, which is the limit", maxLeases)
+			"The work queues of this shard have %d unacknowledged records, which is the limit: acknowledge some first",
+			maxLeases)
 	}
 	r, err := c.router.CallGrowing(ctx, s, len(g.Group)+64, lease.Encode)
 	if err != nil {

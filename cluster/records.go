@@ -118,15 +118,15 @@ func refusedAppend(code proposal.Code, body []byte, a *bus.Append) error {
 		return raftfault.Keyless()
 	case proposal.KeyConflict:
 		return fault.New(fault.Unprocessable, "idempotency_conflict",
-			"Idempotency key %q was used with another body", a.IdempotencyKey)
+			"Idempotency key %q was already used with a different body: use a new key", a.IdempotencyKey)
 	case proposal.OutOfOrder:
 		return fault.New(fault.Conflict, "out_of_order_sequence",
-			"Record %d of producer %d does not continue its last ones", a.Producer.Sequence, a.Producer.ID)
+			"Sequence number %d of producer %d is out of order", a.Producer.Sequence, a.Producer.ID)
 	case proposal.UnknownProducer:
 		if string(body) == proposal.SequenceReused {
 			return a.Producer.ReusedError()
 		}
-		return fault.New(fault.Conflict, "unknown_producer", "Nothing is known of producer %d", a.Producer.ID)
+		return fault.New(fault.Conflict, "unknown_producer", "Unknown producer %d", a.Producer.ID)
 	case proposal.FencedProducer:
 		return raftfault.ProducerFenced(a.Producer.ID)
 	case proposal.TxnState:

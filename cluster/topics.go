@@ -71,7 +71,7 @@ func (l changeLock) lock(ctx context.Context, slots int64) error {
 	return nil
 }
 
-var errTopicsBusy = errors.New("another change of topics waits for its shard")
+var errTopicsBusy = errors.New("another change of topics is still waiting for its shard")
 
 // Topic returns a topic by name.
 func (t *Topics) Topic(name string) (bus.Topic, bool) {
@@ -133,7 +133,7 @@ func (t *Topics) CreateHashedTopic(
 ) (bus.Topic, error) {
 	topic, err := t.createUserTopic(ctx, name, partitions, hash)
 	if err == nil && topic.KeyHash != hash {
-		err = fault.New(fault.Conflict, "topic_exists", "Topic %q exists with the hash function %s, not %s",
+		err = fault.New(fault.Conflict, "topic_exists", "Topic %q already exists with the hash function %s, not %s",
 			name, topic.KeyHash, hash)
 	}
 	return topic, err
@@ -223,7 +223,7 @@ func (t *Topics) grow(
 	}
 	if len(topic.Shards) > int(partitions) {
 		return bus.Topic{}, fault.New(fault.Conflict, "topic_exists",
-			"Topic %q has %d partitions, and can only get more", name, len(topic.Shards))
+			"Topic %q has %d partitions, and their number cannot be reduced", name, len(topic.Shards))
 	}
 	if err := t.openPartitions(ctx, topic); err != nil {
 		return fail(err)
@@ -245,7 +245,8 @@ func (t *Topics) CheckPartitions(ctx context.Context, more int) error {
 		}
 		if have+more > t.config.MaxPartitions {
 			return fault.New(fault.Exhausted, "quota_exceeded",
-				"There are %d partitions, and %d more would exceed the limit of %d", have, more, t.config.MaxPartitions)
+				"There are already %d partitions, and %d more would exceed the limit of %d: delete unused topics",
+				have, more, t.config.MaxPartitions)
 		}
 		meta, growth := t.shards.Meta(), fsm.Growth{Cause: fsm.NewMetadata, Added: int64(more) * state.PartitionBytes}
 		err := t.admitter.Reserve(ctx, meta.Growth, growth)
@@ -295,7 +296,7 @@ func (t *Topics) proposeTopic(
 	id, partitions := r.Uint(), int(r.Uint())
 	if answer.Code == proposal.TopicExists && partitions != len(shards) {
 		return bus.Topic{}, true, fault.New(fault.Conflict, "topic_exists",
-			"Topic %q exists with %d partitions, not %d", name, partitions, len(shards))
+			"Topic %q already exists with %d partitions, not %d", name, partitions, len(shards))
 	}
 	topic := t.shards.Topic(name)
 	switch {
@@ -516,5 +517,5 @@ func (t *Topics) CreateTopicWith(
 }
 
 func errTopicExists(name string) error {
-	return fault.New(fault.Conflict, "topic_exists", "Topic %q exists", name)
+	return fault.New(fault.Conflict, "topic_exists", "Topic %q already exists", name)
 }

@@ -17,8 +17,7 @@ var durationUnits = [...]struct {
 }{{"d", msPerDay}, {"h", 60 * 60 * 1000}, {"m", 60 * 1000}, {"s", 1000}, {"ms", 1}}
 
 // ErrDuration says how a duration is written.
-var ErrDuration = errors.New(`a duration is written like "90s", "1h30m", "500ms" or "2d", or is an integer of ` +
-	`milliseconds`)
+var ErrDuration = errors.New(`a duration has to be like "90s", "1h30m", "500ms" or "2d", or an integer of milliseconds`)
 
 // unitNamed returns the short name of a unit, which may be written in full, as in 5 minutes.
 func unitNamed(name string) string {
@@ -91,7 +90,7 @@ func ParseDuration(text string) (ms int64, err error) {
 const MaxDurationMs = 10_000 * 366 * msPerDay
 
 // ErrDurationTooLong is the error for a duration above MaxDurationMs.
-var ErrDurationTooLong = errors.New("a duration of more than 10,000 years")
+var ErrDurationTooLong = errors.New("a duration cannot be longer than 10,000 years")
 
 // scaleDecimal returns number × unit, exactly.
 func scaleDecimal(number string, unit int64) (int64, error) {
@@ -107,7 +106,7 @@ func scaleDecimal(number string, unit int64) (int64, error) {
 	scale := unit
 	for _, digit := range fraction {
 		if (scale == 0 || scale%10 != 0) && digit != '0' {
-			return 0, errors.New("a duration is whole milliseconds")
+			return 0, errors.New("a duration has to be a whole number of milliseconds")
 		}
 		scale /= 10
 		ms += int64(digit-'0') * scale

@@ -109,7 +109,7 @@ func (p *pathParser) member() error {
 		end += n
 	}
 	if end == p.at {
-		return errors.New("expected a member name")
+		return errors.New("expected a field name")
 	}
 	p.steps = append(p.steps, Step{Member: p.text[p.at:end]})
 	p.at = end
@@ -130,11 +130,11 @@ func (p *pathParser) bracket() error {
 	index, err := strconv.ParseUint(digits, 10, 64)
 	switch {
 	case err != nil || index > MaxPathIndex:
-		return fmt.Errorf(`between "[" and "]" goes an index from 0 to %d or a name in double quotes`, MaxPathIndex)
+		return fmt.Errorf(`expected an index from 0 to %d or a name in double quotes after "["`, MaxPathIndex)
 	case len(digits) > 1 && digits[0] == '0':
-		return errors.New("an index has no leading zeros")
+		return errors.New("an index cannot have leading zeros")
 	case len(p.steps) == 0:
-		return errors.New("a path starts with a member")
+		return errors.New("a path has to start with a field name")
 	}
 	p.steps = append(p.steps, Step{Index: int(index), IsIndex: true})
 	p.at += end + 2

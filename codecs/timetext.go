@@ -7,8 +7,8 @@ import (
 // The reasons why a text is not a valid time.
 const (
 	notATime   = "is not a time"
-	twoDays    = "may mean two days, as day and month are both numbers: write the year first, like 2024-03-05"
-	shortYear  = "has no year of four digits"
+	twoDays    = "is ambiguous, because day and month are both numbers: write the year first, like 2024-03-05"
+	shortYear  = "has no four-digit year"
 	leapSecond = "has a leap second, which Unix time cannot represent"
 	// As a number of milliseconds, such a text would be a time in 1970 or after 2570.
 	dateOrNumber = "may be a date or a number of milliseconds: write a date like 2024-03-05"
@@ -302,7 +302,7 @@ func (p *timeParser) zone() (reason string) {
 		}
 		return ""
 	default:
-		return "has a time zone that is not the same everywhere: write its offset, like +01:00"
+		return "has an ambiguous time zone: write its offset, like +01:00"
 	}
 	if p.rest == "" || p.rest[0] != '+' && p.rest[0] != '-' {
 		return p.zoneAgain()

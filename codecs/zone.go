@@ -72,7 +72,7 @@ func (r ZoneRules) Zone(name string) (*time.Location, error) {
 	}
 	data, err := fs.ReadFile(zoneFiles(), name)
 	if err != nil {
-		return nil, fmt.Errorf("there is no time zone %q: it is a name like \"Europe/Berlin\" or an offset like \"+05:30\"%s",
+		return nil, fmt.Errorf(`there is no time zone %q: use a name like "Europe/Berlin" or an offset like "+05:30"%s`,
 			name, Meant(name, ZoneNames()))
 	}
 	if r != nil {

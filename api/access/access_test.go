@@ -30,10 +30,10 @@ func TestParseTokens(t *testing.T) {
 	if err != nil || len(warnings) != 1 || parsed.Empty() {
 		t.Errorf("%v %q", err, warnings)
 	}
-	if known, warnings, err := Parse("one,two"); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "a colon separates tokens") || !accepts(known, "one,two") {
+	if known, warnings, err := Parse("one,two"); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "separate tokens with a colon") || !accepts(known, "one,two") {
 		t.Errorf("tokens with a comma between them: %v %q", err, warnings)
 	}
-	if _, warnings, err := Parse("Bearer one"); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "leave it out here") {
+	if _, warnings, err := Parse("Bearer one"); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "remove it") {
 		t.Errorf("a token with its scheme: %v %q", err, warnings)
 	}
 	if grants, ok := parsed.Find(Sent([]byte("Bearer token1"))); !ok || !grants.Allow(Admin, "x") {

@@ -91,12 +91,12 @@ func Parse(text string) (tokens Tokens, warnings []string, err error) {
 			}
 		}
 		if strings.Contains(part, ",") {
-			warnings = append(warnings, "token "+strconv.Itoa(i+1)+
-				" has a comma in it: it is one token; a colon separates tokens")
+			warnings = append(warnings,
+				"token "+strconv.Itoa(i+1)+" contains a comma, and is read as one token; separate tokens with a colon")
 		}
 		if strings.HasPrefix(strings.ToLower(secret), "bearer ") {
-			warnings = append(warnings, "token "+strconv.Itoa(i+1)+
-				` begins with "Bearer", which the header has before the token: leave it out here`)
+			warnings = append(warnings,
+				"token "+strconv.Itoa(i+1)+` begins with "Bearer", which belongs only in the Authorization header: remove it`)
 		}
 		if _, scopes, _ := strings.Cut(part, "@"); strings.Contains("+"+scopes+"+", "+scope+") {
 			warnings = append(warnings, "token "+strconv.Itoa(i+1)+` has the scope "scope", a placeholder: it may do everything`)
@@ -151,7 +151,7 @@ func parseGrants(scopes []string, position int) (Grants, error) {
 		}
 		i := slices.Index(scopeNames(), word)
 		if i < 0 {
-			return nil, invalid("token %d has the unknown scope %q; known are %s", position, word,
+			return nil, invalid("token %d has the unknown scope %q; the scopes are %s", position, word,
 				strings.Join(scopeNames(), ", "))
 		}
 		scope := Scope(1) << i

@@ -59,7 +59,8 @@ func HasMembers(node Present, group string) (bool, error) {
 func (g *Groups) checkClients(group string) error {
 	d, err := g.node.Doc(g.node.DataShard(group), ClientsKey(group))
 	if err == nil && d.Version != 0 {
-		err = fault.New(fault.Conflict, "kafka_group", "Group %q has members over Kafka's protocol", group)
+		err = fault.New(fault.Conflict, "kafka_group", "Group %q is in use by Kafka clients: stop them, or use another group",
+			group)
 	}
 	return err
 }

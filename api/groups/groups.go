@@ -106,7 +106,8 @@ type owner struct {
 // notAssigned returns the error for a commit to a partition of another member.
 func (m *Member) notAssigned(partition int32) error {
 	return fault.New(fault.Conflict, "not_assigned",
-		"Partition %d of %q is not assigned to member %q of group %q", partition, m.Topic.Name, m.Name, m.Group)
+		"Partition %d of %q is not assigned to member %q of group %q: consume again to get the current assignment",
+		partition, m.Topic.Name, m.Name, m.Group)
 }
 
 // home returns the shard of a group's documents: that of the topic's partition 0.

@@ -64,7 +64,7 @@ func (g *Groups) enter(ctx context.Context, home uint64, m *Member, given map[in
 		if m.Instance != "" && slices.Contains(p.Replaced, m.Instance) {
 			if confirmed {
 				return fault.New(fault.Conflict, "member_replaced",
-					"Another consumer reads as member %q of group %q: give each a name of its own", m.Name, m.Group)
+					"Another consumer has joined as member %q of group %q: give each consumer its own name", m.Name, m.Group)
 			}
 			if err := g.node.Confirm(ctx, home); err != nil {
 				return err

@@ -65,11 +65,11 @@ func Classify(err error) *fault.Error {
 	case f != nil && f.Kind != fault.Internal:
 		return f
 	case f == nil && errors.Is(err, context.DeadlineExceeded):
-		return fault.New(fault.Timeout, "unknown_outcome", "The time for the call is over and its outcome is unknown")
+		return fault.New(fault.Timeout, "unknown_outcome", "The request timed out; it may or may not have taken effect")
 	case f == nil && errors.Is(err, context.Canceled):
 		return ShuttingDown()
 	default:
-		return fault.New(fault.Internal, "internal", "Internal error; the log of the server says more")
+		return fault.New(fault.Internal, "internal", "Internal error; see the log of the node")
 	}
 }
 

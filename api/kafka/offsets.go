@@ -80,7 +80,7 @@ func (r *readCall) findOffset(ctx context.Context, topic string, partition int32
 	case at == atLargest:
 		at = log.LargestTimestamp
 	case at < 0:
-		return -1, -1, refuse(kerr.UnsupportedVersion.Code, "%d is neither a time nor a known place", at)
+		return -1, -1, refuse(kerr.UnsupportedVersion.Code, "%d is neither a timestamp nor a known special value", at)
 	}
 	found, err := r.level.offsetAt(ctx, topic, partition, at)
 	return found.Offset, found.TimestampMs, err

@@ -55,7 +55,7 @@ func (r *call) findTopicByID(ctx context.Context, id topicID) (bus.Topic, error)
 	case !found:
 		return bus.Topic{}, errNoTopicID()
 	case r.allow(t.Name) != nil:
-		return bus.Topic{}, refuse(kerr.TopicAuthorizationFailed.Code, "The token does not cover the topic with this ID")
+		return bus.Topic{}, refuse(kerr.TopicAuthorizationFailed.Code, "The token has no access to the topic with this ID")
 	}
 	return t, nil
 }

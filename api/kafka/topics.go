@@ -104,7 +104,7 @@ func (r *call) checkNewTopic(ctx context.Context, asked *kmsg.CreateTopicsReques
 	// one exists does not need a majority.
 	r.server.config.Node.Settle(ctx, bus.MetaShard)
 	if _, exists := r.server.config.Node.Topic(asked.Topic); exists {
-		return 0, fault.New(fault.Conflict, "topic_exists", "Topic %q exists", asked.Topic)
+		return 0, fault.New(fault.Conflict, "topic_exists", "Topic %q already exists", asked.Topic)
 	}
 	partitions = asked.NumPartitions
 	if n := len(asked.ReplicaAssignment); n > 0 {
@@ -263,7 +263,8 @@ func (r *call) deleteBefore(ctx context.Context, topic string, partition int32, 
 		before = p.End()
 	}
 	if before < 0 || before > p.End() {
-		return 0, fault.New(fault.OutOfRange, "offset_out_of_range", "The partition ends at %d", p.End())
+		return 0, fault.New(fault.OutOfRange, "offset_out_of_range", "The offset is out of range: the partition ends at %d",
+			p.End())
 	}
 	_, _, err = node.DeleteBefore(r.inTermOf(ctx, r.ifLeader(p.Shard)), topic, partition, before)
 	return max(before, p.First), err

@@ -42,7 +42,7 @@ type document struct {
 func (h *Handler) space(req *transport.Request) (namespace, prefix string, err error) {
 	namespace, ok := req.Path("namespace")
 	if !ok || !node.ValidName(namespace, node.MaxNameBytes) {
-		return "", "", fault.New(fault.Invalid, "invalid_namespace", "%q is not a valid name of a namespace: %s",
+		return "", "", fault.New(fault.Invalid, "invalid_namespace", "%q is not a valid namespace name: %s",
 			httperror.Clip(namespace), node.NameRule(node.MaxNameBytes))
 	}
 	if err := covers(namespace)(req.Grants); err != nil {
@@ -318,8 +318,8 @@ func (h *Handler) change(req *transport.Request, d document, w conditions, txn b
 			}
 			return done, casMismatch(current)
 		case ctx.Err() != nil:
-			return done, fault.New(fault.Unavailable, "overloaded", "Key %q changes too often to be changed under a condition",
-				httperror.Clip(d.key))
+			return done, fault.New(fault.Unavailable, "overloaded",
+				"Key %q is changing too often for a conditional write: try again", httperror.Clip(d.key))
 		}
 		// The key was changed concurrently: check the headers again.
 	}
@@ -350,13 +350,15 @@ func (h *Handler) version(shard uint64, d document) (uint64, error) {
 
 func casMismatch(current uint64) *fault.Error {
 	if current == 0 {
-		return fault.New(fault.Conflict, "cas_mismatch", "There is no such key").With("cas", current)
+		return fault.New(fault.Conflict, "cas_mismatch",
+			"The cas does not match: the key does not exist").With("cas", current)
 	}
-	return fault.New(fault.Conflict, "cas_mismatch", "The key has cas %d", current).With("cas", current)
+	return fault.New(fault.Conflict, "cas_mismatch", "The cas does not match: the key now has cas %d",
+		current).With("cas", current)
 }
 
 func preconditionFailed(current uint64) *fault.Error {
 	return fault.New(fault.Precondition, "precondition_failed",
-		"The key has cas %d, which does not meet If-Match or If-None-Match", current).
+		"The key has cas %d, which does not satisfy If-Match or If-None-Match", current).
 		With("cas", current)
 }

@@ -82,8 +82,7 @@ func (w *watcher) start(after int64) (version uint64, err error) {
 		return 0, err
 	}
 	if after > int64(version) {
-		return 0, httperror.InvalidParameter("after", "has to be at most %d, the last change there was, not %d", version,
-			after)
+		return 0, httperror.InvalidParameter("after", "has to be at most %d, the current version, not %d", version, after)
 	}
 	if after >= 0 {
 		version = uint64(after)

@@ -25,7 +25,7 @@ func TopicName(req *transport.Request, scopes access.Scope) (string, error) {
 // CheckTopic checks that a name is valid for a topic and that the token covers it.
 func CheckTopic(req *transport.Request, name string, scopes access.Scope) error {
 	if !bus.ValidTopic(name) {
-		return fault.New(fault.Invalid, "invalid_topic", "%q is not a valid name of a topic: %s", httperror.Clip(name),
+		return fault.New(fault.Invalid, "invalid_topic", "%q is not a valid topic name: %s", httperror.Clip(name),
 			topicRule())
 	}
 	return CoversTopic(scopes, name)(req.Grants)
@@ -44,7 +44,7 @@ func CoversTopic(scopes access.Scope, topic string) func(access.Grants) error {
 // CheckGroup returns an error for a name that a group cannot get over HTTP.
 func CheckGroup(name string) error {
 	if !bus.ValidTopic(name) {
-		return fault.New(fault.Invalid, "invalid_group", "%q is not a valid name of a group: %s", httperror.Clip(name),
+		return fault.New(fault.Invalid, "invalid_group", "%q is not a valid group name: %s", httperror.Clip(name),
 			topicRule())
 	}
 	return nil

@@ -23,7 +23,7 @@ const maxQueryName = 128
 func queryName(req *transport.Request) (string, error) {
 	name, ok := req.Path("query")
 	if !ok || !node.ValidName(name, maxQueryName) {
-		return "", fault.New(fault.Invalid, "invalid_query_name", "%q is not a valid name of a query: %s",
+		return "", fault.New(fault.Invalid, "invalid_query_name", "%q is not a valid query name: %s",
 			httperror.Clip(name), node.NameRule(maxQueryName))
 	}
 	return name, nil

@@ -90,7 +90,7 @@ func browseRequest(req *transport.Request, topic string, last int64) (r browse.R
 		return r, err
 	}
 	if offset >= 0 && partition < 0 {
-		return r, httperror.InvalidParameter("offset", "needs a partition")
+		return r, httperror.InvalidParameter("offset", `needs the parameter "partition"`)
 	}
 	if r.Limit, err = req.Params.Limit(node.DefaultPage, browse.MaxRecords); err != nil {
 		return r, err

@@ -51,8 +51,9 @@ type AppliedDefinitions struct {
 func scopeOf(req *transport.Request) (definitions.Scope, error) {
 	prefix, _ := req.Params.Get("prefix")
 	if !req.Grants.Allow(access.Admin, prefix) {
-		return definitions.Scope{}, fault.New(fault.Forbidden, "forbidden", "The token lacks the scope admin for the names "+
-			"that begin with %q; give its own prefix with %s", httperror.Clip(prefix), howto.Prefix).
+		return definitions.Scope{}, fault.New(fault.Forbidden, "forbidden", "The token lacks the scope admin for the "+
+			"names that begin with %q; name a prefix that the token may administer with %s",
+			httperror.Clip(prefix), howto.Prefix).
 			With("scope", access.Admin.String())
 	}
 	// The guard also checks trials, so it writes nothing to the audit log. See definitions.Request.Audit.

@@ -48,10 +48,10 @@ var errEnded = errors.New("the stream has ended")
 func (h *Handler) followView(req *transport.Request, r viewRequest) error {
 	switch {
 	case r.order.Limit != 0:
-		return httperror.InvalidParameter("limit", `does not go with follow=1; select rows with "filter", or with "top" `+
-			"in the query")
+		return httperror.InvalidParameter("limit",
+			`cannot be combined with follow=1; select rows with "filter", or with "top" in the query`)
 	case r.order.After != "":
-		return httperror.InvalidParameter("after", `is for pages; a stream continues at an "offset"`)
+		return httperror.InvalidParameter("after", `cannot be combined with follow=1; resume a stream with "offset"`)
 	case r.format != "json" && r.format != "ndjson":
 		return httperror.InvalidParameter("format", "has to be ndjson with follow=1, not %q", r.format)
 	}

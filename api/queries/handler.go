@@ -72,8 +72,8 @@ func (h *Handler) Put(req *transport.Request) error {
 	}
 	// A spec that cannot be parsed or has no name is refused below, with a list of all its problems.
 	if named := nameIn(plain); named != "" && named != name {
-		return fault.New(fault.Invalid, "invalid_query", "The spec has the name %q, the address the name %q",
-			httperror.Clip(named), name).
+		return fault.New(fault.Invalid, "invalid_query",
+			"The spec has the name %q, but the URL has %q: use the same name in both", httperror.Clip(named), name).
 			With("pointer", "/name")
 	}
 	state, err := req.Params.Choice("state", "", "keep", "rebuild")
@@ -92,7 +92,8 @@ func (h *Handler) Put(req *transport.Request) error {
 		switch _, err = h.query(req); {
 		case err == nil && state == "keep" && nodeParam(req) != "":
 			return fault.New(fault.Invalid, "invalid_parameter",
-				"An edit keeps the query on its node; state=rebuild can move it").With("parameter", "node")
+				`Parameter "node" cannot be combined with state=keep; use state=rebuild to move `+
+					"the query").With("parameter", "node")
 		case err == nil:
 			return h.createSpec(req, action, written, plain, h.editing(change, allowLoss))
 		case !isUnknown(err):
@@ -177,7 +178,7 @@ func (h *Handler) hideForeign(req *transport.Request, err error, spec []byte) er
 	if h.covers(nameIn(spec))(req.Grants) == nil {
 		return err
 	}
-	return fault.New(f.Kind, f.Code, "There is a query of that name with another spec")
+	return fault.New(f.Kind, f.Code, "A query with this name already exists, with a different spec")
 }
 
 // Valid answers a spec without problems.

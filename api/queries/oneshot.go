@@ -61,7 +61,7 @@ func (h *Once) readRange(req *transport.Request, s *oneshot.Source,
 	}
 	_, err = node.ReadPartition(h.node, req, &t, func(last int64) (int32, error) {
 		if int64(s.Partition) > last {
-			return 0, fault.New(fault.Invalid, "invalid_partition", "Topic %q has %d partitions, counted from 0", t.Name,
+			return 0, fault.New(fault.Invalid, "invalid_partition", "Topic %q has %d partitions, numbered from 0", t.Name,
 				last+1).With("pointer", pointer+"/partition")
 		}
 		return s.Partition, nil

@@ -46,7 +46,8 @@ func (h *Handler) Results(req *transport.Request) error {
 	case err != nil:
 		return err
 	case follow && mark:
-		return httperror.InvalidParameter("mark", "does not go with follow=1; follow the view to get changes with their keys")
+		return httperror.InvalidParameter("mark",
+			"cannot be combined with follow=1; follow the view to get changes with their keys")
 	case follow:
 		return h.follow(req)
 	}

@@ -56,7 +56,7 @@ func (a *runAnswer) addRow(row []byte) error {
 	a.out = append(separated(a.out, a.rows), row...)
 	a.rows++
 	if len(a.out) > a.most {
-		return fault.New(fault.Unprocessable, "statement_failed", "the rows take more than the %d bytes of an answer",
+		return fault.New(fault.Unprocessable, "statement_failed", "the result is over the limit of %d bytes for a response",
 			a.most).With("sqlstate", sqlstate.ProgramLimitExceeded).With("hint", statements.BoundedQueryAdvice)
 	}
 	return a.reserve()

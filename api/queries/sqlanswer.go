@@ -141,7 +141,8 @@ func (a *jsonAnswer) Row(values []codecs.Value) (err error) {
 
 func (a *jsonAnswer) checkSize() error {
 	if len(a.out) > a.most {
-		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the rows take more than the %d bytes of an answer", a.most).
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the result is over the limit of %d bytes for a response",
+			a.most).
 			WithHint("Add a LIMIT, or stream the rows with %s.", howto.ExportCSV)
 	}
 	return nil

@@ -179,10 +179,10 @@ func (h *Handler) viewRequest(req *transport.Request) (r viewRequest, err error)
 	case err != nil:
 		return r, err
 	case r.lists != "" && len(p.List) > 0:
-		return r, httperror.InvalidParameter("key", "is for the row of one group, and %q for those of all groups; "+
-			`select rows with "filter"`, r.lists)
+		return r, httperror.InvalidParameter("key",
+			`selects a single row, and cannot be combined with %q; select several rows with "filter"`, r.lists)
 	case resumes && !r.follow:
-		return r, httperror.InvalidParameter("offset", `goes with follow=1; for the next page, send "next" as "after"`)
+		return r, httperror.InvalidParameter("offset", `needs follow=1; for the next page, send "next" as "after"`)
 	}
 	return r, nil
 }

@@ -55,7 +55,7 @@ func (c *Common) Envelopes(body []byte, place func(key []byte, partition int32) 
 			block, err = place(key, e.partition)
 		}
 		if err != nil && fault.As(err) == nil {
-			err = fault.New(fault.Invalid, "invalid_envelope", "Line %d is not like %s: %w", number,
+			err = fault.New(fault.Invalid, "invalid_envelope", "Line %d is not an envelope like %s: %w", number,
 				`{"key":"k","value":{"a":1},"headers":{"trace":"x"},"partition":0}`, err)
 		}
 		if err != nil {
@@ -77,7 +77,7 @@ func (e *envelope) read(line []byte, visit func(string, codecs.Value) error) (ke
 		return nil, err
 	}
 	if !e.valued {
-		return nil, errors.New(`there is no "value"`)
+		return nil, errors.New(`the field "value" is missing`)
 	}
 	if err := e.encode(); err != nil {
 		return nil, err
@@ -146,19 +146,18 @@ func (e *envelope) member(name string, v codecs.Value) (err error) {
 			return nil
 		}
 		if v.Kind != codecs.Object {
-			return errors.New(`"headers" is an object of texts`)
+			return errors.New(`"headers" has to be an object whose values are strings`)
 		}
 		return e.within.Each([]byte(v.Str), e.header)
 	case "partition":
 		if v.Kind != codecs.Int || v.Int() < 0 || v.Int() > math.MaxInt32 {
-			return errors.New(`"partition" is a whole number from 0`)
+			return errors.New(`"partition" has to be a whole number, at least 0`)
 		}
 		e.partition = int32(v.Int())
 	case "offset", "time_ms", "attempt", "deleted": // of a record that was consumed
 	default:
 		known := []string{"key", "key_b64", "value", "value_b64", "headers", "partition"}
-		return fmt.Errorf("%s is not one of its members%s", strconv.Quote(httperror.Clip(name)),
-			suggest.DidYouMean(name, known))
+		return fmt.Errorf("unknown field %s%s", strconv.Quote(httperror.Clip(name)), suggest.DidYouMean(name, known))
 	}
 	return err
 }

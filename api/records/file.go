@@ -267,7 +267,7 @@ func (s *stoppable) Read(b []byte) (int, error) {
 }
 
 func errEnded() error {
-	return fault.New(fault.Unavailable, "shutting_down", "The request ended while its file was read")
+	return fault.New(fault.Unavailable, "shutting_down", "The request was canceled while its file was being read")
 }
 
 func (c *Common) unreadable(ctx context.Context, in *recordfile.Reader, err error) error {

@@ -33,9 +33,9 @@ func addHeader(headers log.Headers, count int, name, value []byte) (log.Headers,
 	}
 	switch {
 	case count > maxHeaders:
-		return refuse("A record has at most %d headers", maxHeaders)
+		return refuse("A record can have at most %d headers", maxHeaders)
 	case len(name) == 0:
-		return refuse("A header has no name")
+		return refuse("A record header has an empty name")
 	case !utf8.Valid(name) || !utf8.Valid(value):
 		return refuse("The header %q is not UTF-8", httperror.Clip(string(name)))
 	}

@@ -42,10 +42,12 @@ func Check(req *transport.Request, body []byte) error {
 			"The body is compressed with gzip, but has no header that says so: add -H 'Content-Encoding: gzip'")
 	case bytes.IndexByte(text, '\n') < 0 && severalValues(text):
 		return fault.New(fault.Invalid, "joined_lines",
-			"The body has several JSON values on its one line: curl -d @FILE removes line ends; send the file with --data-binary @FILE")
+			"The body has several JSON values on a single line: curl -d @FILE removes line ends; send the file with "+
+				"--data-binary @FILE")
 	case bytes.IndexByte(text, '\n') > 0 && (text[0] == '[' || text[0] == '{') && json.Valid(text):
 		return fault.New(fault.Invalid, "one_value",
-			"The body is one JSON value over several lines, and each line would be a record: add the parameter file=rows.json")
+			"The body is one JSON value that spans several lines, but each line would become a record: add the "+
+				"parameter file=rows.json")
 	}
 	return nil
 }
@@ -146,7 +148,7 @@ func (c *Common) Base64(block *log.Block, body []byte) error {
 		value = slices.Grow(value[:0], len(digits))[:len(digits)]
 		n, err := base64.RawStdEncoding.Strict().Decode(value, digits)
 		if err != nil {
-			return httperror.InvalidParameter("encoding", "does not fit line %d, which is not base64", number).
+			return httperror.InvalidParameter("encoding", "is b64, but line %d is not base64", number).
 				With("line", number)
 		}
 		block.AddWithHeaders(c.Headers, c.Key, value[:n])

@@ -145,7 +145,7 @@ func (a *arguments) sentDraft(body []byte) registry.Draft {
 	var sent Draft
 	a.parse(body, &sent)
 	if a.err == nil && sent.Schema == "" && sent.Type == "" && bytes.Contains(body, []byte(`"type"`)) {
-		a.err = invalidSchema(`The member "schema" is missing or empty` + fileAdvice)
+		a.err = invalidSchema(`Field "schema" is missing or empty` + fileAdvice)
 	} else if f := fault.As(a.err); f != nil && !bytes.Contains(body, []byte(`"schema"`)) {
 		f.Message += fileAdvice
 	}
@@ -204,7 +204,7 @@ func (a *arguments) parse(written []byte, into any) {
 	case is && wrong.Field == "":
 		a.err = fault.New(fault.Invalid, "invalid_json", "The body has to be a JSON object, not %s", wrong.Value)
 	case is:
-		a.err = fault.New(fault.Invalid, "invalid_member", "Member %q cannot be of the kind %s", httperror.Clip(wrong.Field),
+		a.err = fault.New(fault.Invalid, "invalid_member", "Field %q cannot be a JSON %s", httperror.Clip(wrong.Field),
 			wrong.Value)
 	case err != nil:
 		a.err = fault.New(fault.Invalid, "invalid_json", "The body is not a JSON object: %s", err)

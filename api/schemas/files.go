@@ -38,8 +38,8 @@ func (a *arguments) files(body []byte) (files []schemafile.File) {
 		return nil
 	}
 	if path.Ext(name) == ".proto" && a.MayLackLineBreaks(body) && hasLineComment(body) {
-		a.err = invalidSchema("A // comment ends with its line, and the body has only one: curl -d removes line breaks, " +
-			"--data-binary keeps them")
+		a.err = invalidSchema("The body is a single line, so a // comment hides the rest of it: curl -d removes line " +
+			"breaks; send the file with --data-binary")
 		return nil
 	}
 	return []schemafile.File{{Name: name, Content: body}}

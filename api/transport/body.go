@@ -75,7 +75,7 @@ func (r *Request) compression() (methods []compression.Method, err error) {
 		default:
 			r.SetHeader("Accept-Encoding", "gzip, deflate, zstd")
 			return nil, fault.New(fault.Unsupported, "unsupported_encoding",
-				"Content-Encoding %q is not supported; gzip, deflate and zstd are", httperror.Clip(name))
+				"Content-Encoding %q is not supported; use gzip, deflate or zstd", httperror.Clip(name))
 		}
 		if methods = append(methods, compression.Method(name)); len(methods) > maxCompressions {
 			return nil, fault.New(fault.Unsupported, "unsupported_encoding", "The body is compressed more than %d times",
@@ -278,7 +278,7 @@ func (in *incoming) bodyError(err error) error {
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return fault.New(fault.Invalid, httperror.CodeRequestTimeout, "The body did not arrive in time")
 	}
-	return fault.New(fault.Invalid, "malformed_request", "The body ends early, or is not encoded as its headers say")
+	return fault.New(fault.Invalid, "malformed_request", "The body is truncated, or not encoded as its headers say")
 }
 
 // ReadText reads a JSON body that is written by hand, such as a schema, in any Unicode encoding. It returns it as UTF-8
@@ -306,8 +306,8 @@ func DecodeText(body []byte) (written, plain []byte, err error) {
 	plain = usertext.PlainJSON(written)
 	if at := len(bytes.TrimRight(plain, " ")); bytes.HasPrefix(bytes.TrimSpace(written[at:]), []byte("//")) &&
 		!bytes.ContainsRune(written, '\n') && !json.Valid(plain) {
-		return nil, nil, fault.New(fault.Invalid, "invalid_json", "A // comment ends with its line, and the body has only one: "+
-			"curl -d removes line breaks, --data-binary keeps them").
+		return nil, nil, fault.New(fault.Invalid, "invalid_json", "The body is a single line, so a // comment hides the "+
+			"rest of it: curl -d removes line breaks; send the file with --data-binary").
 			With("pointer", "").With("line", 1).With("column", at+1)
 	}
 	return written, plain, nil

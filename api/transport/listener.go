@@ -56,7 +56,7 @@ func (l *listener) farewell(c *conn) []byte {
 }
 
 func tooManyConnections() []byte {
-	return rawError(503, httperror.Overloaded("The server has reached its limit of connections"))
+	return rawError(503, httperror.Overloaded("The node has reached its limit of connections: try again later"))
 }
 
 // Accept waits for a connection. It fails only when the listener is closed.

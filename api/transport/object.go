@@ -32,7 +32,7 @@ func parseObject(body []byte, known Members) (*Object, error) {
 	}
 	at := r.start(r.dec.InputOffset())
 	if _, err := r.dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, r.refuse("invalid_json", "", at, "Something follows the JSON object")
+		return nil, r.refuse("invalid_json", "", at, "The body has extra text after the JSON object")
 	}
 	return o, known.required(o)
 }
@@ -69,16 +69,16 @@ func (r *objectReader) member(o *Object, known Members, pointer string) error {
 	}
 	name, ok := token.(string)
 	if !ok {
-		return r.refuse("invalid_json", "", at, "A member has to have a name")
+		return r.refuse("invalid_json", "", at, "Expected a field name in double quotes")
 	}
 	pointer += "/" + strings.NewReplacer("~", "~0", "/", "~1").Replace(httperror.Clip(name))
 	i := slices.IndexFunc(known, func(m Member) bool { return m.name == name })
 	if i < 0 {
 		return r.refuse("unknown_member", pointer, at,
-			"unknown member "+strconv.Quote(httperror.Clip(name))+suggest.OneOf(name, known.names()))
+			"unknown field "+strconv.Quote(httperror.Clip(name))+suggest.OneOf(name, known.names()))
 	}
 	if o.Has(name) {
-		return r.refuse("duplicate_member", pointer, at, "member "+strconv.Quote(name)+" is given twice")
+		return r.refuse("duplicate_member", pointer, at, "field "+strconv.Quote(name)+" is given twice")
 	}
 	token, at, err = r.next()
 	if err != nil {
@@ -136,7 +136,7 @@ func (r *objectReader) next() (json.Token, int64, error) {
 		return token, at, nil
 	}
 	var syntax *json.SyntaxError
-	message := "The body ends before the JSON object does"
+	message := "The body ends in the middle of the JSON object"
 	if errors.As(err, &syntax) {
 		at, message = max(syntax.Offset-1, 0), "The body is not JSON: "+syntax.Error()
 	}

@@ -87,7 +87,7 @@ func unknownParameter(name string, known []string) error {
 	for i := range known {
 		names[i] = strings.TrimSuffix(strings.TrimSuffix(known[i], Repeated), Joined)
 	}
-	return fault.New(fault.Invalid, "unknown_parameter", "There is no parameter %q%s", httperror.Clip(name),
+	return fault.New(fault.Invalid, "unknown_parameter", "Unknown parameter %q%s", httperror.Clip(name),
 		suggest.OneOf(name, names)).With("parameter", httperror.Clip(name))
 }
 
@@ -172,7 +172,7 @@ func (p *Params) Flag(name string) (bool, error) {
 	case text == "1", strings.EqualFold(text, "true"):
 		return true, nil
 	default:
-		return false, httperror.InvalidParameter(name, "has to be 1 or true, 0 or false, not %q", httperror.Clip(text))
+		return false, httperror.InvalidParameter(name, "has to be 1, true, 0 or false, not %q", httperror.Clip(text))
 	}
 }
 

@@ -81,12 +81,14 @@ func (r *Request) authorize(route *Route) error {
 	r.credentials = r.server.gate.Credentials()
 	if r.credentials.Open() && r.isFromOtherPage(route) {
 		return fault.New(fault.Forbidden, "cross_origin",
-			"A server without tokens accepts requests to a loopback address only, and none from web pages of other origins")
+			"This node has no tokens, so it accepts only requests to a loopback address, and none from web pages of other "+
+				"origins: use a loopback address, or set LEAT_TOKENS")
 	}
 	grants, ok := r.credentials.Login(r.token())
 	if !ok && r.server.config.Redirects() {
 		return fault.New(fault.Unauthorized, "unauthorized", "A valid token is required: Authorization: Bearer TOKEN. "+
-			"Many clients leave it out when a node redirects them to another; nodes started with --proxy-writes do not redirect")
+			"Many clients drop this header when they follow a redirect to another node; nodes started with --proxy-writes "+
+			"do not redirect")
 	}
 	if !ok {
 		return access.Unauthorized()

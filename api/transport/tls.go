@@ -49,7 +49,7 @@ func beginsHTTP(head [5]byte) bool {
 func (s *secured) explain() {
 	_ = s.plain.SetWriteDeadline(time.Now().Add(lingerTime))
 	wrong := fault.New(fault.Invalid, "tls_required",
-		"This server speaks HTTPS: call it by an address that begins with https://")
+		"This node accepts only HTTPS: use an address that begins with https://")
 	if _, err := s.plain.Write(rawError(400, wrong)); err != nil {
 		return
 	}

@@ -77,12 +77,12 @@ func checkHeaders(h *fasthttp.RequestHeader) *fault.Error {
 		line, raw, _ = bytes.Cut(raw, []byte("\n"))
 		line = bytes.TrimSuffix(line, []byte("\r"))
 		if bytes.IndexByte(line, '\r') >= 0 || bytes.IndexByte(line, 0) >= 0 {
-			return malformed("A header has a carriage return or a null in it")
+			return malformed("A header contains a carriage return or a null byte")
 		}
 		name, value, _ := bytes.Cut(line, []byte(":"))
 		switch {
 		case len(line) > 0 && (line[0] == ' ' || line[0] == '\t'):
-			return malformed("A header is folded over lines")
+			return malformed("A header is folded over several lines, which is not supported")
 		case len(name) == len("Host") && bytes.EqualFold(name, []byte("Host")):
 			host++
 		case len(name) == len("Content-Length") && bytes.EqualFold(name, []byte("Content-Length")):
@@ -100,7 +100,7 @@ func checkHeaders(h *fasthttp.RequestHeader) *fault.Error {
 	case length > 1 || encoding > 1 || length+encoding > 1:
 		return malformed("The length of the body is given twice")
 	case host > 1 || host == 0 && h.IsHTTP11():
-		return malformed("There has to be one Host header")
+		return malformed("The request needs exactly one Host header")
 	case authorization > 1:
 		return malformed("Authorization is given twice")
 	}

@@ -104,8 +104,8 @@ func (a *Admitter) checkPeerDisk(ctx context.Context, other *members.Remote, sha
 }
 
 func errNodeFull(node string, shard uint64, freeBytes int64) error {
-	return fault.New(fault.DiskFull, "disk_full", "Node %q keeps shard %d, and its disk has only %d MiB left; "+
-		"reads go on, and writes will once records are deleted or a node is added", node, shard, freeBytes>>20)
+	return fault.New(fault.DiskFull, "disk_full", "Node %q stores shard %d, and its disk has only %d MiB left; reads "+
+		"still work, but writes are refused until you delete records or add a node", node, shard, freeBytes>>20)
 }
 
 // diskRoom returns how many more bytes of a shard fit on the node that sent the status s. Data shards must leave the

@@ -262,8 +262,8 @@ func (r *memoryRoom) errFull(part state.Part) error {
 	case state.Metadata:
 		what, remedy = "partitions, groups and definitions", "delete topics, groups or keys"
 	}
-	return fault.New(fault.Exhausted, "quota_exceeded", "%s has no memory for more %s: they take %s, and may take %s of "+
-		"its budget of %s; %s, or give the node more memory",
+	return fault.New(fault.Exhausted, "quota_exceeded", "%s has no memory for more %s: they use %s, and their limit "+
+		"is %s of its budget of %s; %s, or give the node more memory",
 		r.subject(), what, usertext.Size(r.used), usertext.Size(r.limit), usertext.Size(r.total), remedy).
 		With("limit_bytes", r.limit)
 }

@@ -83,7 +83,7 @@ func (g *Guard) review() (waiting []uint64) {
 		var obstacle error
 		if silent := p.silent(g.config.Peers.Members().OthersIn(shard)); p.hasAmnesia() && len(silent) > 0 {
 			obstacle = fmt.Errorf("the data directory of this node is an old copy, and only an unreachable node may have "+
-				"the writes that it lacks: start %s, or restore the latest directory", strings.Join(silent, " and "))
+				"the missing writes: start %s, or restore the latest directory", strings.Join(silent, " and "))
 		}
 		g.config.Obstacles.Report(taskVote, shard, obstacle)
 	}

@@ -197,7 +197,7 @@ func (r *reader) readHead() error {
 		return unopened(r.name, err)
 	}
 	if err != nil || string(start[:len(magic)]) != magic {
-		return fault.New(fault.Invalid, codeInvalid, "%s is no backup", r.name)
+		return fault.New(fault.Invalid, codeInvalid, "%s is not a backup", r.name)
 	}
 	size := binary.LittleEndian.Uint32(start[len(magic):])
 	text := make([]byte, min(size, maxHead))
@@ -205,7 +205,7 @@ func (r *reader) readHead() error {
 		return r.explain(err)
 	}
 	if err := json.Unmarshal(text, &r.head); err != nil {
-		return r.damaged("its head does not decode")
+		return r.damaged("its header cannot be decoded")
 	}
 	if r.head.Format < fullFormat || r.head.Format > incrementalFormat+grownFormats {
 		return fault.New(fault.Unsupported, "unknown_format",

@@ -212,7 +212,7 @@ func (c *Coalescer) enqueue(
 	waits := c.isFull(size) || c.waiting > 0 && size > smallBytes
 	if waits && !c.awaitRoom(ctx, size) {
 		return ticket{}, false, fault.New(fault.Unavailable, raftfault.CodeNoQuorum,
-			"the shard takes no writes at the moment: %v", context.Cause(ctx))
+			"the shard cannot accept writes right now: %v", context.Cause(ctx))
 	}
 	if waits && arrival.Abandoned(ctx) {
 		return ticket{}, false, raftfault.Abandoned()

@@ -58,7 +58,7 @@ func TestRemoveWaitsForBackup(t *testing.T) {
 		w.must(w.remove("c"))
 		w.run()
 		w.wantEvents("shard 2: Remove 3")
-		w.wantObstacle(`node "c" leaves once the backup that it takes part in has ended`)
+		w.wantObstacle(`node "c" will leave when the running backup has finished`)
 		w.nodes[3].state.InBackup = false
 		w.run()
 		w.wantMembers("a b")
@@ -71,7 +71,7 @@ func TestRemoveKeepsMajority(t *testing.T) {
 		w.stop(2)
 		w.run()
 		w.wantEvents()
-		w.wantObstacle("without replica 3 of shard 2 no majority would answer")
+		w.wantObstacle("removing replica 3 of shard 2 would leave no reachable majority")
 	})
 }
 

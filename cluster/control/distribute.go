@@ -90,8 +90,8 @@ func (r *reconfigurer) expendable(m List, s *placement.Shard) uint64 {
 // explainStandstill returns the reason why the planner has no move although one is needed, or nil.
 func (r *reconfigurer) explainStandstill(shards []placement.Shard, nodes []placement.Node, copies int) error {
 	if ids := placement.Stranded(shards, nodes, copies); len(ids) > 0 {
-		return fmt.Errorf("shards %v lack a replica, and no other node answers and has twice their size free: add a node",
-			ids)
+		return fmt.Errorf("shards %v lack a replica, and no other reachable node has twice their size in free disk "+
+			"space: add a node", ids)
 	}
 	if slices.ContainsFunc(shards, func(s placement.Shard) bool { return !s.Settled && !s.Down }) {
 		return nil // the next move waits for this one
@@ -99,8 +99,8 @@ func (r *reconfigurer) explainStandstill(shards []placement.Shard, nodes []place
 	for _, n := range nodes {
 		keeps := func(s placement.Shard) bool { return s.Bytes > 0 && slices.Contains(s.Nodes, n.ID) }
 		if n.Full && slices.ContainsFunc(shards, keeps) {
-			return fmt.Errorf("the disk of node %q is full, and no other node has twice the size of one of its shards "+
-				"free: add a node, or delete records", r.name(n.ID))
+			return fmt.Errorf("the disk of node %q is full, and no other node has enough free space for one of its shards "+
+				"(twice the shard's size): add a node, or delete records", r.name(n.ID))
 		}
 	}
 	return nil

@@ -57,7 +57,7 @@ func (c *Controller) fillNext(ctx context.Context, store Store, mover Mover) err
 	if s.Leader != c.Self {
 		return nil
 	}
-	err := errors.New("a node that is to keep the shard has not opened it")
+	err := errors.New("a node that is assigned to the shard has not opened it yet")
 	if s.Open {
 		err = mover.Fill(ctx, to, func(ctx context.Context) error { return c.markFilled(ctx, store, to) })
 	}

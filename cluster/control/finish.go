@@ -54,8 +54,8 @@ func (r *reconfigurer) explainChange(m List) error {
 		}
 		for _, shard := range r.View.DataShards() {
 			if member.State == membership.Leaving && r.LacksMajority(m, shard) && r.keepsData(m, member.ReplicaID, shard) {
-				return fmt.Errorf("node %q cannot leave, because shard %d has no majority and needs the replica of "+
-					"that node to get one again%s", member.ID, shard, r.View.Unreachable())
+				return fmt.Errorf("node %q cannot leave, because shard %d needs its replica to regain a majority%s",
+					member.ID, shard, r.View.Unreachable())
 			}
 		}
 	}

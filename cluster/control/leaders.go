@@ -208,7 +208,7 @@ func (c *Controller) Candidates(m List, shard uint64) (able, equal []uint64) {
 func (c *Controller) CheckLeader(shard, member uint64) error {
 	if !c.View.Replica(member, shard).CaughtUp || !c.View.List().mayLead(member, shard) {
 		return fault.New(fault.Unavailable, "not_ready",
-			"node %q is not reachable, or too far behind to lead shard %d", c.name(member), shard)
+			"node %q is not reachable, or is too far behind to lead shard %d", c.name(member), shard)
 	}
 	if c.View.Member(member).Full && !c.View.Member(c.Self).Full {
 		return fault.New(fault.Unavailable, "not_ready",

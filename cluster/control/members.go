@@ -33,7 +33,7 @@ func (c *Controller) AddMember(
 				return 0, false, errChanging(present)
 			case present.RaftAddress != m.RaftAddress:
 				return 0, false, fault.New(fault.Conflict, "member_exists",
-					"Node %q is a member, at %s", present.ID, present.RaftAddress)
+					"Node %q is already a member, with the address %s", present.ID, present.RaftAddress)
 			}
 			return present.ReplicaID, false, nil
 		}
@@ -42,7 +42,8 @@ func (c *Controller) AddMember(
 		}
 		for _, other := range l.Members {
 			if other.RaftAddress == m.RaftAddress {
-				return 0, false, fault.New(fault.Conflict, "member_exists", "Member %q is at %s", other.ID, other.RaftAddress)
+				return 0, false, fault.New(fault.Conflict, "member_exists", "Member %q already has the address %s",
+					other.ID, other.RaftAddress)
 			}
 		}
 		limit, size := maxMembers, len(l.Members)
@@ -73,12 +74,13 @@ func (c *Controller) replace(
 	}
 	switch {
 	case old == nil || old.ID != m.ID:
-		return 0, false, fault.New(fault.NotFound, "not_found", "There is no member %q with the number %d", m.ID, replaces)
+		return 0, false, fault.New(fault.NotFound, "not_found", "There is no member %q with the replica ID %d",
+			m.ID, replaces)
 	case old.State == membership.Leaving:
 		return 0, false, errChanging(old)
 	case replaces == c.Self:
 		return 0, false, fault.New(fault.Conflict, "member_exists",
-			"Node %q is the one that answers; it has its directory", m.ID)
+			"Node %q cannot be replaced: it is running with its data directory, and has answered this request", m.ID)
 	}
 	if other := c.blocksRemoving(l, m.ID); other != nil {
 		return 0, false, errChanging(other)
@@ -142,7 +144,8 @@ func (c *Controller) blocksRemoving(l List, except string) *membership.Member {
 }
 
 func errChanging(m *membership.Member) error {
-	return fault.New(fault.Conflict, "membership_changing", "Node %q is %s; one change at a time", m.ID, m.State)
+	return fault.New(fault.Conflict, "membership_changing", "Node %q is still %s: wait until that change has finished",
+		m.ID, m.State)
 }
 
 // checkQuorum returns an error if too few members would remain without m, or if no majority of them is reachable.
@@ -158,14 +161,15 @@ func (c *Controller) checkQuorum(ctx context.Context, l List, m *membership.Memb
 	}
 	if len(rest) < 2 {
 		return fault.New(fault.Conflict, "quorum_at_risk",
-			"Without %q there would be %d members, which is no cluster", m.ID, len(rest))
+			"Removing %q would leave %d members, and a cluster needs at least 2", m.ID, len(rest))
 	}
 	if !c.majority(rest) {
 		c.pollUnreachable(ctx, rest) // one failed poll is no reason to refuse
 	}
 	if !c.majority(rest) {
 		return fault.New(fault.Conflict, "quorum_at_risk",
-			"Without %q there would be %d members, of which this node does not reach a majority", m.ID, len(rest))
+			"Removing %q would leave %d members, and this node cannot reach a majority of them: start the other nodes first",
+			m.ID, len(rest))
 	}
 	return nil
 }

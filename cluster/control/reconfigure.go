@@ -144,7 +144,7 @@ func (r *reconfigurer) step(ctx context.Context, m List, shard uint64) (reached 
 		}
 		if shard == bus.MetaShard && r.View.Member(replica).InBackup {
 			return underWay, fault.New(fault.Unavailable, "not_ready",
-				"node %q leaves once the backup that it takes part in has ended", r.name(replica))
+				"node %q will leave when the running backup has finished", r.name(replica))
 		}
 		// Refresh the list before removing a replica that is not in it, because raft never accepts a removed replica
 		// again.
@@ -248,7 +248,7 @@ func (r *reconfigurer) remove(ctx context.Context, shard uint64, votes map[uint6
 	delete(rest, replica)
 	if votes[replica] && !r.majority(rest) {
 		return fault.New(fault.Unavailable, "no_quorum",
-			"without replica %d of shard %d no majority would answer", replica, shard)
+			"removing replica %d of shard %d would leave no reachable majority", replica, shard)
 	}
 	if replica == r.View.Shard(shard).Own {
 		r.StepDown(shard)

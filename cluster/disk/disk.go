@@ -81,8 +81,8 @@ func (d *Space) Admit(size int) error {
 		d.NoteRefusal()
 	}
 	return fault.New(fault.DiskFull, "disk_full",
-		"The disk has %d MiB left, which the node keeps in reserve; reads go on, and writes will once there is space",
-		d.free.Load()>>20)
+		"The disk has %d MiB left, which the node keeps in reserve; reads still work, but writes are refused until you "+
+			"delete records or enlarge the disk", d.free.Load()>>20)
 }
 
 // NoteRefusal makes State report the disk as full for a while, because something did not fit on it.
@@ -105,7 +105,7 @@ func (d *Space) AdmitCopy(size int) error {
 	margin := Reserve(d.total.Load()) / 2
 	if d.measured.Load() && (d.full.Load() || d.unmeasured()+int64(size) > d.quota.Load()-margin) {
 		d.NoteRefusal()
-		return fault.New(fault.DiskFull, "disk_full", "the disk has %d MiB left, which the node keeps for its log",
+		return fault.New(fault.DiskFull, "disk_full", "the disk has %d MiB left, which the node reserves for its log",
 			d.free.Load()>>20)
 	}
 	d.admitted.Add(int64(size))
@@ -239,7 +239,7 @@ func CheckStart(fileSystem log.FS, dir string) error {
 	}
 	if free < need {
 		return fault.New(fault.DiskFull, "disk_full",
-			"the disk of %s has %d KiB left, and a start needs %d KiB: free some room", dir, free>>10, need>>10)
+			"the disk of %s has %d KiB left, and starting needs %d KiB: free some space", dir, free>>10, need>>10)
 	}
 	return nil
 }

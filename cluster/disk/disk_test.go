@@ -77,7 +77,7 @@ func TestExplain(t *testing.T) {
 		kind   fault.Kind
 		advice string
 	}{
-		syscall.ENOSPC: {fault.DiskFull, "free some room"}, syscall.EDQUOT: {fault.DiskFull, "quota"},
+		syscall.ENOSPC: {fault.DiskFull, "free some space"}, syscall.EDQUOT: {fault.DiskFull, "quota"},
 		syscall.EROFS: {fault.Internal, "writable"}, syscall.EIO: {fault.Internal, "check the disk"},
 	} {
 		err := Explain(log.OS(), dir, errors.Join(fmt.Errorf("write a.wal: %w", cause), errors.New("another")))

@@ -14,9 +14,9 @@ import (
 func Remedy(err error) string {
 	switch {
 	case errors.Is(err, syscall.ENOSPC):
-		return "free some room, then start the node again"
+		return "free some space, then start the node again"
 	case errors.Is(err, syscall.EDQUOT):
-		return "free some room or raise the quota, then start the node again"
+		return "free some space or raise the quota, then start the node again"
 	case errors.Is(err, syscall.EROFS):
 		return "see the kernel's log for the reason, make the file system writable, then start the node again"
 	case errors.Is(err, syscall.EIO):

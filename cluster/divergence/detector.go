@@ -127,7 +127,7 @@ func (c *Detector) checkAt(ctx context.Context, s *shards.Shard, own fsm.Digest)
 // parts of its state are wrong, and since when.
 func (c *Detector) stop(ctx context.Context, shard, index uint64) {
 	reason := fault.New(fault.Corrupt, "diverged",
-		"the state of shard %d is not that of the majority at raft index %d: this directory must not be used any more",
+		"the state of shard %d differs from that of the majority at raft index %d: do not use this data directory any more",
 		shard, index)
 	c.life.SetUnready()
 	err := membership.MarkDiverged(c.settings, reason.Message)

@@ -75,8 +75,8 @@ func isRecentRefusal(at *time.Time) bool { return at != nil && time.Since(*at) <
 func (i *Gate) refuse(task string, shard uint64) error {
 	i.diskRefused.Store(new(time.Now()))
 	i.disk.NoteRefusal()
-	err := fmt.Errorf("its disk has only %d MiB left, which is too little for what it lacks: give it a larger disk",
-		i.disk.State().Free>>20)
+	err := fmt.Errorf("its disk has only %d MiB left, which is too little for the data that it has to receive: give "+
+		"it a larger disk", i.disk.State().Free>>20)
 	i.obstacles.Report(task, shard, err)
 	return err
 }

@@ -80,7 +80,7 @@ func decodeCheckpoint(src []byte) (*checkpoint, error) {
 		return nil, fault.New(fault.Unsupported, "unknown_format", "it has format 1, this version reads 2")
 	}
 	if len(src) < checkpointHeader || !bytes.HasPrefix(src, []byte(checkpointMagic)) {
-		return nil, errors.New("the file is no checkpoint")
+		return nil, errors.New("not a checkpoint file")
 	}
 	if castagnoli(src[checkpointHeader:]) != binary.LittleEndian.Uint32(src[len(checkpointMagic):]) {
 		return nil, errors.New("the checksum does not match")

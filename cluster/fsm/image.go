@@ -259,7 +259,7 @@ func imageSections(f log.File) (*sectionReader, int64, error) {
 	from := bufio.NewReaderSize(io.NewSectionReader(f, 0, bytes), imagePiece)
 	magic := make([]byte, len(imageMagic))
 	if _, err := io.ReadFull(from, magic); err != nil || string(magic) != imageMagic {
-		return nil, 0, errors.New("the file is no image")
+		return nil, 0, errors.New("not a state image file")
 	}
 	return &sectionReader{from: from}, bytes, nil
 }

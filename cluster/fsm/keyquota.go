@@ -37,8 +37,8 @@ func (q *KeyQuota) Admit(s *Store, nowMs int64, id state.PartitionID, key state.
 		}
 		if nowMs-timeMs < KeyAge.Milliseconds() {
 			return fault.New(fault.Exhausted, "quota_exceeded",
-				"So many idempotency keys came within %v that a new one would have a younger one forgotten: "+
-					"try again in a moment, and send more records in a call or use more partitions", KeyAge).
+				"Too many idempotency keys within %v: try again shortly, and send more records per request or use more partitions",
+				KeyAge).
 				With("retryable", true)
 		}
 		q.mu.Lock()

@@ -15,7 +15,7 @@ type NoTransport struct {
 	messages   raftio.MessageHandler
 }
 
-var errNoPeers = errors.New("this node runs alone")
+var errNoPeers = errors.New("this node is not part of a cluster")
 
 // Create returns the transport itself.
 func (t *NoTransport) Create(

@@ -103,7 +103,7 @@ func (n *Namespaces) Check(key string, value []byte) error {
 		return err
 	}
 	if len(value) > n.limits.ValueBytes {
-		return fault.New(fault.TooLarge, "value_too_large", "The value has %d bytes, and %d is the limit", len(value),
+		return fault.New(fault.TooLarge, "value_too_large", "The value has %d bytes, but the limit is %d", len(value),
 			n.limits.ValueBytes)
 	}
 	return nil
@@ -117,7 +117,7 @@ func (n *Namespaces) Room(shard uint64) error {
 	}
 	if held >= n.limits.DocumentBytes {
 		return fault.New(fault.Exhausted, "quota_exceeded",
-			"The documents of the namespace's shard take %d bytes, and %d is the limit",
+			"The shard that stores this namespace is full: it holds %d bytes, and the limit is %d; delete some keys",
 			held, n.limits.DocumentBytes).With("limit_bytes", n.limits.DocumentBytes)
 	}
 	return nil

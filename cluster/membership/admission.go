@@ -169,12 +169,12 @@ func (a *Admission) judge(h *peer.Hello) (Replica, error) {
 		r := Replica{ID: m.ID, ReplicaID: m.ReplicaID}
 		if known := a.incarnations[a.key(r)]; known != "" && known != h.Incarnation {
 			return r, fault.New(fault.Conflict, "identity_lost",
-				"node %q has another data directory than before, and must not take part with it: "+
-					"restore the old one, or start over with \"leat cluster rejoin\"", h.Node)
+				"node %q has a different data directory than before, and cannot rejoin with it: restore the old one, or start "+
+					`over with "leat cluster rejoin"`, h.Node)
 		}
 		return r, a.checkEnds(h, m.ReplicaID)
 	}
-	return Replica{}, fault.New(fault.Forbidden, "not_a_member", "node %q is no other member of this cluster", h.Node)
+	return Replica{}, fault.New(fault.Forbidden, "not_a_member", "node %q is not another member of this cluster", h.Node)
 }
 
 // checkEnds refuses a member whose raft log ends before an index that it has reported as applied. It needs mu.
@@ -196,8 +196,8 @@ func (a *Admission) checkEnds(h *peer.Hello, replica uint64) error {
 // ErrRemoved is for a node that was removed from the cluster.
 func ErrRemoved(node string, replica uint64) error {
 	return fault.New(fault.Conflict, "member_removed",
-		"node %q, replica %d, was removed from the cluster: to have it join again, "+
-			"add it with \"leat cluster members add\", then start it with --join and an empty data directory", node, replica)
+		`node %q, replica %d, was removed from the cluster: to bring it back, add it with "leat cluster members add", `+
+			"then start it with --join and an empty data directory", node, replica)
 }
 
 // Refused records that another member has refused this node. Some of the reasons end the node.

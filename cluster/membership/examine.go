@@ -58,7 +58,7 @@ func Examine(files log.FS, dir string) (node string, err error) {
 		return "", err
 	}
 	if id.Format == singleFormat {
-		return "", fault.New(fault.Conflict, "other_node", "%s belongs to a node that runs alone", dir)
+		return "", fault.New(fault.Conflict, "other_node", "%s belongs to a standalone node", dir)
 	}
 	if _, err := readPeers(&s, durable.ReadTwice); err != nil {
 		return "", err

@@ -202,14 +202,14 @@ func (id *Identity) check(s *Settings) error {
 			"%s belongs to node %q of a cluster: start it with --node-id and --nodes", s.Dir, id.RaftAddress)
 	case id.Format == singleFormat:
 		return fault.New(fault.Conflict, "other_node",
-			"%s belongs to a node that runs alone; a node of a cluster needs a new directory", s.Dir)
+			"%s belongs to a standalone node; a node of a cluster needs a new directory", s.Dir)
 	case id.RaftAddress != s.NodeID:
 		return fault.New(fault.Conflict, "other_node", "%s belongs to node %q, not to %q", s.Dir, id.RaftAddress, s.NodeID)
 	}
 	want := Number(s.Nodes)
 	if id.Last == nil && !slices.Equal(want, id.Founders) {
 		return fault.New(fault.Conflict, "other_members",
-			"%s was made for the nodes %s, and the list has %s", s.Dir, names(id.Founders), names(want))
+			"%s was created for the nodes %s, but --nodes lists %s", s.Dir, names(id.Founders), names(want))
 	}
 	for _, r := range want {
 		if id.Last != nil && id.Last.knowsRemoved() && !id.Last.ever(r.ID) {
@@ -248,7 +248,7 @@ func newIdentity(s *Settings) (Identity, error) {
 	}
 	if len(s.Nodes) > MaxVoters {
 		return id, fault.New(fault.Invalid, "too_many_members",
-			"a cluster is started with at most %d nodes, not %d; the others join it later", MaxVoters, len(s.Nodes))
+			"a cluster can start with at most %d nodes, not %d; add the others later", MaxVoters, len(s.Nodes))
 	}
 	id.PublicID = newPublicID()
 	if s.Clustered() {

@@ -32,8 +32,8 @@ func (i *Invitation) accept(id *Identity, node string) error {
 	}
 	if m.State != Joining {
 		return fault.New(fault.Conflict, "identity_lost",
-			"node %q is a member with another data directory than this one: "+
-				"restore that one, or start over with \"leat cluster rejoin\"", node)
+			`node %q is a member with a different data directory: restore that directory, or start over with "leat `+
+				`cluster rejoin"`, node)
 	}
 	id.Format, id.ReplicaID, id.RaftAddress = joinedFormat, m.ReplicaID, m.ID
 	id.Cluster, id.DataShards = i.Cluster, i.DataShards
@@ -66,7 +66,7 @@ func Invite(s *Settings) (*Invitation, error) {
 		return s.Invitation, nil
 	case id.Format == singleFormat && s.Invitation != nil:
 		return nil, fault.New(fault.Conflict, "other_node",
-			"%s belongs to a node that runs alone; a node that joins a cluster needs a new directory", s.Dir)
+			"%s belongs to a standalone node; a node that joins a cluster needs a new directory", s.Dir)
 	}
 	return id.invitation(), nil
 }

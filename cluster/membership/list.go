@@ -145,11 +145,11 @@ func (l *List) GiveUp(member uint64, shard int) {
 func DecodeList(value []byte) (List, error) {
 	var l List
 	if err := json.Unmarshal(value, &l); err != nil {
-		return l, fault.New(fault.Corrupt, "corrupt", "document %s: %w", DocumentKey, err)
+		return l, fault.New(fault.Corrupt, "corrupt", "the member list %s: %w", DocumentKey, err)
 	}
 	if l.Format < listFormat || l.Format > placedFormat {
 		return l, fault.New(fault.Unsupported, "unknown_format",
-			"document %s has format %d, this version reads %d to %d", DocumentKey, l.Format, listFormat, placedFormat)
+			"the member list %s has format %d, this version reads %d to %d", DocumentKey, l.Format, listFormat, placedFormat)
 	}
 	return l, nil
 }

@@ -59,7 +59,7 @@ func checkOwner(files log.FS, dir, node string, invitation *Invitation) error {
 	case id == nil:
 		return nil
 	case id.Format == singleFormat:
-		return fault.New(fault.Conflict, "other_node", "%s belongs to a node that runs alone, not to %q", dir, node)
+		return fault.New(fault.Conflict, "other_node", "%s belongs to a standalone node, not to %q", dir, node)
 	case id.RaftAddress != node:
 		return fault.New(fault.Conflict, "other_node", "%s belongs to node %q, not to %q", dir, id.RaftAddress, node)
 	case id.Cluster != invitation.Cluster:

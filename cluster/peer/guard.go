@@ -27,7 +27,7 @@ func (g *guard) checkPeer(conn net.Conn, node string) error {
 func (g *guard) checkCertificate(cert *x509.Certificate, node string) error {
 	address, known := g.members.Address(node)
 	if !known {
-		return fault.New(fault.Forbidden, "not_a_member", "node %q is no member of this cluster", node)
+		return fault.New(fault.Forbidden, "not_a_member", "node %q is not a member of this cluster", node)
 	}
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {

@@ -86,7 +86,7 @@ func readHello(r io.Reader, into any) error {
 	}
 	size := binary.LittleEndian.Uint32(head[len(helloMagic):])
 	if string(head[:len(helloMagic)]) != helloMagic || size > maxHelloBytes {
-		return fault.New(fault.Invalid, codeHello, "the other side of the connection is no node of Leat")
+		return fault.New(fault.Invalid, codeHello, "the other side of the connection is not a Leat node")
 	}
 	body := make([]byte, size)
 	if _, err := io.ReadFull(r, body); err != nil {
@@ -106,10 +106,11 @@ func (h *Hello) check(self *Hello) error {
 			"node %q speaks version %d of the protocol between nodes, this one %d", h.Node, h.Version, helloVersion)
 	case h.Cluster != self.Cluster:
 		return fault.New(fault.Conflict, "other_cluster",
-			"node %q belongs to another cluster than %q: the lists of nodes they were first started with differ, or the backups",
-			h.Node, self.Node)
+			"node %q belongs to a different cluster than %q: they were first started with different --nodes, or restored "+
+				"from different backups", h.Node, self.Node)
 	case h.To != self.Node:
-		return fault.New(fault.Conflict, "other_node", "node %q meant to reach %q and reached %q: check the addresses of the list of nodes", h.Node, h.To, self.Node)
+		return fault.New(fault.Conflict, "other_node",
+			"node %q meant to reach %q and reached %q: check the addresses in --nodes", h.Node, h.To, self.Node)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ const (
 )
 
 // ErrMalformed is the error for a proposal that cannot be decoded.
-var ErrMalformed = errors.New("the proposal does not decode")
+var ErrMalformed = errors.New("raft: malformed proposal")
 
 // Begin appends the header of a proposal, without its time.
 func Begin(dst []byte) []byte { return append(dst, version, 0, 0, 0, 0, 0, 0, 0, 0) }

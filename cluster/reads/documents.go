@@ -126,7 +126,7 @@ func (c Changes) In(r *Replica) (a Changed, err error) {
 	}
 	if !whole || since < slot.Arrived {
 		return a, fault.New(fault.OutOfRange, "changes_gone",
-			"The changes after version %d have been dropped: list the keys again", c.Since)
+			"The changes after version %d are no longer stored: list the keys again", c.Since)
 	}
 	return Changed{changes, next}, nil
 }

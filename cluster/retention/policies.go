@@ -81,7 +81,7 @@ func decodePolicies(docs []bus.Doc) policies {
 func decodePolicy(d bus.Doc) storedPolicy {
 	var decoded bus.Retention
 	if err := json.Unmarshal(d.Value, &decoded); err != nil {
-		return storedPolicy{err: fault.New(fault.Corrupt, "corrupt", "document %q: %w", d.Key, err)}
+		return storedPolicy{err: fault.New(fault.Corrupt, "corrupt", "stored metadata %q: %w", d.Key, err)}
 	}
 	return storedPolicy{Retention: decoded}
 }

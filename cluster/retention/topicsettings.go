@@ -166,7 +166,7 @@ func readSettingsDoc[T any](s *Storage, key string) (value T, version uint64, er
 	// The variable decoded escapes to the heap. Declaring it here spares the early return an allocation.
 	var decoded T
 	if err := json.Unmarshal(d.Value, &decoded); err != nil {
-		return value, 0, fault.New(fault.Corrupt, "corrupt", "document %q: %w", key, err)
+		return value, 0, fault.New(fault.Corrupt, "corrupt", "stored metadata %q: %w", key, err)
 	}
 	return decoded, d.Version, nil
 }

@@ -43,7 +43,7 @@ func (r *Router) AwaitVoters(ctx context.Context, s *shards.Shard, index uint64)
 	}
 	slices.Sort(missing)
 	return fault.New(fault.Timeout, "unknown_outcome",
-		"The write is committed, but not yet on every node: it is missing on %s",
+		"The write is committed, but has not reached all nodes yet: it is missing on %s",
 		strings.Join(missing, ", ")).With("committed", true).With("missing", missing)
 }
 

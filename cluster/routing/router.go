@@ -22,7 +22,7 @@ import (
 	"leat/internal/fault"
 )
 
-var errNoAddress = errors.New("where clients reach the leader is not known yet")
+var errNoAddress = errors.New("the client address of the leader is not known yet")
 
 // Router sends commands to the leaders of their shards.
 type Router struct {
@@ -212,7 +212,7 @@ func (r *Router) NotLeader(leader uint64) error {
 	if url == "" {
 		return raftfault.NoQuorum(errNoAddress)
 	}
-	return fault.New(fault.NotLeader, "not_leader", "Node %q leads what this would change", name).
+	return fault.New(fault.NotLeader, "not_leader", "This request has to go to the leader, node %q", name).
 		With("leader", url).With("leader_id", name)
 }
 

@@ -163,7 +163,8 @@ func (l *heldLock) awaitOutcomes(ctx context.Context, partition int32, lastOffse
 			return err
 		}
 		if l.early.isStarted() {
-			return fault.New(fault.Conflict, bus.CodeLockLost, "The statement has given up its lock for a producer")
+			return fault.New(fault.Conflict, bus.CodeLockLost,
+				"The statement released its lock to avoid waiting for a producer's open transaction")
 		}
 		if err := tick.Sleep(ctx, outcomeEvery); err != nil {
 			return err
@@ -194,7 +195,7 @@ func (l *heldLock) Commit(ctx context.Context) error {
 		// If the client has disconnected, try to abort. The abort fails if an earlier attempt has already recorded the
 		// decision to commit; the next iteration then completes the commit.
 		if arrival.Abandoned(ctx) && l.txn.End(arrival.WithoutClient(ctx), false) == nil {
-			return fault.New(fault.Conflict, bus.CodeLockLost, "The statement has lost its lock, because a client has left")
+			return fault.New(fault.Conflict, bus.CodeLockLost, "The statement lost its lock, because a client disconnected")
 		}
 		if fault.CodeOf(err) == raftfault.CodeShuttingDown || tick.Sleep(ctx, shards.RetryEvery) != nil {
 			return fault.New(fault.Timeout, raftfault.CodeUnknownOutcome,

@@ -256,7 +256,7 @@ func asLockLost(err error) error {
 	code := fault.CodeOf(err)
 	if fault.KindOf(err) == fault.Timeout || code == bus.CodeProducerFenced ||
 		code == bus.CodeTransactionState || code == bus.CodeTransactionEnding {
-		return fault.New(fault.Conflict, bus.CodeLockLost, "The statement has lost its lock: %s", err.Error())
+		return fault.New(fault.Conflict, bus.CodeLockLost, "The statement lost its lock: %s", err.Error())
 	}
 	return err
 }

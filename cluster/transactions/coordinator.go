@@ -70,7 +70,7 @@ func New(shards Shards, topics PartitionResolver, participants Participants) *Co
 func (*Coordinator) CheckTransactionalID(id string) error {
 	if id == "" || len(id) > maxIDBytes {
 		return fault.New(fault.Invalid, "invalid_transactional_id",
-			"A transactional ID has 1 to %d bytes, not %d", maxIDBytes, len(id))
+			"A transactional ID has to have 1 to %d bytes, not %d", maxIDBytes, len(id))
 	}
 	return nil
 }

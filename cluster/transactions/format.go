@@ -87,5 +87,6 @@ func decodeTimer(d bus.Doc) (timer, error) {
 }
 
 func errUnreadable(d bus.Doc) error {
-	return fault.New(fault.Corrupt, "corrupt_record", "document %q is not in format %d", d.Key, formatVersion)
+	return fault.New(fault.Corrupt, "corrupt_record", "the stored transaction %q is not in format %d",
+		d.Key, formatVersion)
 }

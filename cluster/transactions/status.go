@@ -218,8 +218,8 @@ func (s status) errNotOpen() error {
 }
 
 func errFenced(t bus.Transactor) error {
-	return fault.New(fault.Conflict, bus.CodeProducerFenced, "Epoch %d of the transactional ID %q is over: "+
-		"another producer has taken the ID, or its transaction was aborted by a timeout or an operator", t.Epoch, t.ID)
+	return fault.New(fault.Conflict, bus.CodeProducerFenced, "Epoch %d of the transactional ID %q has ended: another "+
+		"producer has taken over the ID, or its transaction was aborted by a timeout or an operator", t.Epoch, t.ID)
 }
 
 func errUnknown(id string) error {

@@ -168,7 +168,7 @@ func mismatches(w, r *node) []codecs.Incompatibility {
 	if r.name != "" && !sameName(w, r) {
 		list = append(list, codecs.Incompatibility{Kind: NameMismatch, Path: "/name", Detail: "expected: " + w.name,
 			Where: fmt.Sprintf("The name '%s'", r.name), Fault: fmt.Sprintf(
-				"is not that in the writer's schema, '%s', which is no alias either", w.name)})
+				"differs from that in the writer's schema, '%s', and has no such alias", w.name)})
 	}
 	switch {
 	case w.kind == fixed && w.size != r.size:

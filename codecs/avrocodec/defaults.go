@@ -79,7 +79,7 @@ func (d *defaults) append(dst []byte, n *node, v any) ([]byte, error) {
 	return dst, err
 }
 
-var errTooManyDefaults = errors.New("the defaults of the schema together are too large")
+var errTooManyDefaults = errors.New("the defaults of the schema are too large in total")
 
 func (d *defaults) exhausted() bool {
 	return d.steps > maxDefaultSteps || d.bytes > maxDefaultBytes || d.depth > maxDefaultDepth
@@ -141,7 +141,7 @@ func excerpt(v any) string {
 		return "an object"
 	case string:
 		if len(v) > 60 {
-			return fmt.Sprintf("a text of %d bytes", len(v))
+			return fmt.Sprintf("a string of %d bytes", len(v))
 		}
 		return string(codecs.AppendJSONString(nil, v))
 	case json.Number:
@@ -181,7 +181,7 @@ func appendDefaultBytes(dst []byte, n *node, v any) ([]byte, error) {
 	}
 	if n.kind == fixed {
 		if len(raw) != n.size {
-			return nil, fmt.Errorf("%d bytes for the type %s of %d", len(raw), n.name, n.size)
+			return nil, fmt.Errorf("%d bytes for the type %s, whose size is %d", len(raw), n.name, n.size)
 		}
 		return append(dst, raw...), nil
 	}

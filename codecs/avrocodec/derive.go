@@ -53,7 +53,7 @@ func (d *deriver) schema(name string, row *codecs.Type, before *Schema) (string,
 		root = before.root
 	}
 	if row.Fields == nil {
-		return "", &codecs.MemberError{Reason: "its members are not known", Unknown: true}
+		return "", &codecs.MemberError{Reason: "its fields are not known", Unknown: true}
 	}
 	built, misfit := d.object(row, root.only(record), name)
 	if misfit != nil {

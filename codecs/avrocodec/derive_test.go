@@ -138,14 +138,14 @@ func TestTakes(t *testing.T) {
 		{`{"type":"long","logicalType":"timestamp-millis"}`, member(kinds(codecs.String)), `member "v": string where the schema has long (timestamp-millis)`, ""},
 		{`{"type":"int","logicalType":"date"}`, member(kinds(codecs.Int)), "", ""},
 		{`"int"`, object(codecs.TypeField{Name: "w", Type: kinds(codecs.Int)}), `member "w": the schema R has no such field; did you mean "v"?`, `member "w"`},
-		{`"int"`, object(), `the row: the schema R has the field "v" without a default, and the rows have no such member`, `the row: the schema R has`},
+		{`"int"`, object(), `the row: the schema R has the field "v" without a default, and the rows lack it`, `the row: the schema R has`},
 		{`["null","int"]`, object(), "", ""},
 		{`{"type":"array","items":"int"}`, member(&codecs.Type{Kinds: codecs.Kinds(codecs.Array), Items: kinds(codecs.Bool)}),
 			`member "v[0]": bool where the schema has int`, `member "v[0]"`},
 		{`{"type":"map","values":"int"}`, member(object(codecs.TypeField{Name: "x", Type: kinds(codecs.Bool)})), `member "v.x": bool where`, `member "v.x"`},
 		{`{"type":"map","values":"int"}`, member(&codecs.Type{Kinds: codecs.Kinds(codecs.Object), Values: kinds(codecs.Int)}), "", ""},
 		{`{"type":"record","name":"In","fields":[]}`, member(&codecs.Type{Kinds: codecs.Kinds(codecs.Object), Values: kinds(codecs.Int)}),
-			`member "v": any members where the schema has In`, ""},
+			`member "v": an object with arbitrary fields where the schema has In`, ""},
 	} {
 		s := parse(t, `{"type":"record","name":"R","fields":[{"name":"v","type":`+c.schema+`}]}`)
 		for every, want := range map[bool]string{true: c.every, false: c.some} {

@@ -32,7 +32,7 @@ func (e *Encoder) binary(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Me
 	raw, ok := datum.Bytes(v.Value)
 	switch {
 	case !ok && v.Value.Kind == codecs.String:
-		return nil, wrong("a text that is not base64 where the schema has %s", n.describe())
+		return nil, wrong("a string that is not base64 where the schema has %s", n.describe())
 	case !ok:
 		return nil, misplaced(n, v)
 	case n.kind == fixed && len(raw) != n.size:
@@ -73,7 +73,7 @@ func (e *Encoder) unscaled(n *node, v datum.Datum) ([]byte, *codecs.MemberError)
 		number = number.Round(n.scale)
 	}
 	if number.Scale() > n.scale {
-		return nil, wrong("%s has more than %d digits behind the point", text, n.scale)
+		return nil, wrong("%s has more than %d digits after the decimal point", text, n.scale)
 	}
 	unscaled := number.Round(n.scale).Unscaled()
 	if len(strings.TrimPrefix(unscaled.String(), "-")) > n.digits {
@@ -92,7 +92,7 @@ func appendDuration(dst []byte, text string) ([]byte, *codecs.MemberError) {
 	for _, m := range datum.Members(text) {
 		part := slices.Index(durationParts[:], m.Name)
 		if part < 0 {
-			return nil, wrong("a duration has months, days and milliseconds").Within(codecs.Step{Member: m.Name})
+			return nil, wrong("a duration has only the fields months, days and milliseconds").Within(codecs.Step{Member: m.Name})
 		}
 		i, ok := datum.Integer(m.Value)
 		if !ok || i != int64(uint32(i)) {

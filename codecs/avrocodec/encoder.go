@@ -162,26 +162,26 @@ func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.M
 	i, ok := datum.Integer(v.Value)
 	if !ok && n.logical.isTimeOfDay() && v.Value.Kind == codecs.String {
 		if i, ok = codecs.ParseTimeOfDay(v.Value.Str); !ok {
-			return nil, wrong(`%q is no time of day; it is one like "14:07:00", as text or in milliseconds since midnight`,
+			return nil, wrong(`%q is not a time of day; write one like "14:07:00", or a number of milliseconds since midnight`,
 				v.Value.Str)
 		}
 	}
 	if !ok && n.logical.isInstant() && v.Value.Kind == codecs.String {
 		var err error
 		if i, err = n.instants().Text(v.Value.Str); err != nil {
-			return nil, wrong("%v; it is %s, as text or in milliseconds since 1970", err, n.logical.example())
+			return nil, wrong("%v; write %s, or a number of milliseconds since 1970", err, n.logical.example())
 		}
 		ok = true
 	}
 	if ok && n.logical == date && i%datum.DayMs != 0 {
-		return nil, wrong("%s is not the start of a day in UTC; it is %s, as text or in milliseconds since 1970",
+		return nil, wrong("%s is not the start of a day in UTC; write %s, or a number of milliseconds since 1970",
 			codecs.AppendJSON(nil, v.Value), n.logical.example())
 	}
 	switch {
 	case v.Value.Kind == codecs.Uint:
 		return nil, wrong("%d is out of the range of %s", v.Value.Num, n.describe())
 	case !ok && v.Value.IsNumber():
-		return nil, wrong("%s is not a whole number of 64 bits", codecs.AppendJSON(nil, v.Value))
+		return nil, wrong("%s is not a 64-bit integer", codecs.AppendJSON(nil, v.Value))
 	case !ok:
 		return nil, misplaced(n, v)
 	}

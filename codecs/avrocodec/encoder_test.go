@@ -102,7 +102,7 @@ func TestEncodeRefuses(t *testing.T) {
 	for _, c := range []struct{ schema, row, want string }{
 		{`"int"`, `{"f":2147483648}`, `member "f": 2147483648 is out of the range of int`},
 		{`"int"`, `{"f":"1"}`, `member "f": string where the schema has int`},
-		{`"int"`, `{"f":1.5}`, `member "f": 1.5 is not a whole number of 64 bits`},
+		{`"int"`, `{"f":1.5}`, `member "f": 1.5 is not a 64-bit integer`},
 		{`"long"`, `{"f":9223372036854775808}`, `member "f": 9223372036854775808 is out of the range of long`},
 		{`"float"`, `{"f":1e39}`, `member "f": 1e39 is out of the range of float`},
 		{`"int"`, `{}`, `member "f": missing, and the schema has no default for it`},
@@ -113,17 +113,17 @@ func TestEncodeRefuses(t *testing.T) {
 		{`{"type":"array","items":{"type":"map","values":"int"}}`, `{"f":[{},{"odd key":true}]}`, `member "f[1][\"odd key\"]": bool where the schema has int`},
 		{`{"type":"enum","name":"E","symbols":["GREEN","RED"]}`, `{"f":"green"}`, `member "f": "green" is not a symbol of E; did you mean "GREEN"?`},
 		{`{"type":"fixed","name":"F","size":2}`, `{"f":"AA=="}`, `member "f": 1 bytes where F has 2`},
-		{`"bytes"`, `{"f":"?"}`, `member "f": a text that is not base64 where the schema has bytes`},
+		{`"bytes"`, `{"f":"?"}`, `member "f": a string that is not base64 where the schema has bytes`},
 		{`["null","int"]`, `{"f":"x"}`, `member "f": string where the schema has int`},
 		{`["null","int","boolean"]`, `{"f":"x"}`, `member "f": string where the schema has the union [null, int, boolean]`},
-		{`["string",{"type":"map","values":"string"}]`, `{"f":{"string":"x"}}`, `member "f": "string" may be a member or the name of a branch of [string, map]`},
-		{price, `{"f":0.123}`, `member "f": 0.123 has more than 2 digits behind the point`},
+		{`["string",{"type":"map","values":"string"}]`, `{"f":{"string":"x"}}`, `member "f": "string" is ambiguous: it may be a field, or the name of a branch of [string, map]`},
+		{price, `{"f":0.123}`, `member "f": 0.123 has more than 2 digits after the decimal point`},
 		{price, `{"f":100}`, `member "f": 100 has more digits than a decimal of precision 4 and scale 2`},
 		{price, `{"f":"x"}`, `member "f": "x" is not a decimal number`},
-		{`{"type":"int","logicalType":"date"}`, `{"f":1}`, `member "f": 1 is not the start of a day in UTC; it is a day like "2024-03-05", as text or in milliseconds since 1970`},
-		{`{"type":"int","logicalType":"date"}`, `{"f":"05/03/2024"}`, `member "f": "05/03/2024" may mean two days, as day and month are both numbers: write the year first, like 2024-03-05; it is a day like "2024-03-05", as text or in milliseconds since 1970`},
+		{`{"type":"int","logicalType":"date"}`, `{"f":1}`, `member "f": 1 is not the start of a day in UTC; write a day like "2024-03-05", or a number of milliseconds since 1970`},
+		{`{"type":"int","logicalType":"date"}`, `{"f":"05/03/2024"}`, `member "f": "05/03/2024" is ambiguous, because day and month are both numbers: write the year first, like 2024-03-05; write a day like "2024-03-05", or a number of milliseconds since 1970`},
 		{`{"type":"long","logicalType":"timestamp-micros"}`, `{"f":9223372036854775807}`, `member "f": 9223372036854775807 is out of the range of long (timestamp-micros)`},
-		{`{"type":"long","logicalType":"timestamp-millis"}`, `{"f":"now"}`, `member "f": "now" is not a time; it is a time like "2024-03-05T14:07:00Z", as text or in milliseconds since 1970`},
+		{`{"type":"long","logicalType":"timestamp-millis"}`, `{"f":"now"}`, `member "f": "now" is not a time; write a time like "2024-03-05T14:07:00Z", or a number of milliseconds since 1970`},
 	} {
 		before := []byte("before")
 		got, err := NewEncoder(parse(t, fieldSchema(c.schema))).AppendJSON(before, []byte(c.row))

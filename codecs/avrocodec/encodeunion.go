@@ -44,7 +44,8 @@ func (e *Encoder) union(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Mem
 		}
 		if e.fit(b, inner, below) != unfit {
 			if how != unfit {
-				return nil, wrong("%q may be a member or the name of a branch of %s", members[0].Name, unionName(n))
+				return nil, wrong("%q is ambiguous: it may be a field, or the name of a branch of %s",
+					members[0].Name, unionName(n))
 			}
 			best, how, v = tagged, exact, inner
 		}

@@ -26,7 +26,7 @@ func (m *machine) block(b []byte, i, fewest, idle int) (count int64, from, end i
 	left, end := len(b)-i, -1
 	if count < 0 {
 		if count == math.MinInt64 {
-			return 0, m.fault.at(at, "a block count that has no absolute value"), -1
+			return 0, m.fault.at(at, "a block count out of range"), -1
 		}
 		count = -count
 		sizeAt := i
@@ -41,7 +41,7 @@ func (m *machine) block(b []byte, i, fewest, idle int) (count int64, from, end i
 	}
 	if fewest > 0 && count > int64(left/fewest) {
 		if end >= 0 {
-			return 0, m.fault.at(at, fmt.Sprintf("a block of %d bytes that says that it has %d items", left, count)), -1
+			return 0, m.fault.at(at, fmt.Sprintf("a block of %d bytes that claims to have %d items", left, count)), -1
 		}
 		return 0, m.fault.at(at, fmt.Sprintf("a block of %d items where %d bytes are left", count, left)), -1
 	}
@@ -54,7 +54,7 @@ func (m *machine) block(b []byte, i, fewest, idle int) (count int64, from, end i
 // closeBlock checks that a block has the size in its header.
 func (m *machine) closeBlock(i, end int) int {
 	if end >= 0 && i >= 0 && i != end {
-		return m.fault.at(i, fmt.Sprintf("a block that ends at offset %d and says that it ends at %d", i, end))
+		return m.fault.at(i, fmt.Sprintf("a block that ends at offset %d instead of %d", i, end))
 	}
 	return i
 }

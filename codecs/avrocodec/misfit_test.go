@@ -62,7 +62,7 @@ func TestOnlyWhatIsAskedFor(t *testing.T) {
 		}
 		fitting, misfits = NewFittingDecoder(w, r, all)
 		if len(misfits) != 2 || misfits[0] != `field "n" of I: string cannot be read as int` ||
-			misfits[1] != `I as written has no field "new", and the field has no default` {
+			misfits[1] != `I in the writer's schema has no field "new", and the field has no default` {
 			t.Errorf("%s: %q", c.path, misfits)
 		}
 		cells, reason := codecstest.One(fitting, record)
@@ -85,13 +85,13 @@ func TestFitting(t *testing.T) {
 	const recursive = `{"type":"record","name":"N","fields":[{"name":"v","type":"%s"},{"name":"next","type":["null","N"]},{"name":"was","type":"%s"}]}`
 	for _, c := range []struct{ writer, reader, row, path, misfits, want string }{
 		{`{"type":"record","name":"R","fields":[{"name":"f","type":"int"}]}`, `{"type":"record","name":"R","fields":[{"name":"f","type":"int","default":"x"},{"name":"new","type":"string","default":null}]}`,
-			`{"f":1}`, "", `R as written has no field "new", and its default does not fit: null is not a value of type string`, `object {"f":1}`},
+			`{"f":1}`, "", `R in the writer's schema has no field "new", and its default does not fit: null is not a value of type string`, `object {"f":1}`},
 		{`{"type":"record","name":"R","fields":[{"name":"f","type":"long"}]}`, `{"type":"record","name":"S","fields":[{"name":"g","type":"long","aliases":["f"]}]}`,
 			`{"f":1}`, "f", `the record "R" cannot be read as "S", which does not have that name as an alias`, "int 1"},
 		{`{"type":"record","name":"R","fields":[{"name":"f","type":"long"}]}`, `{"type":"record","name":"R","fields":[{"name":"g","type":"int","aliases":["f"]}]}`,
 			`{"f":5000000000}`, "g", `field "f" of R: long cannot be read as int`, "int 5000000000"},
 		{`{"type":"record","name":"R","fields":[{"name":"f","type":"long"}]}`, `{"type":"record","name":"R","fields":[{"name":"f","type":"int"},{"name":"new","type":"int"},{"name":"d","type":"int","default":3}]}`,
-			`{"f":1}`, "", `field "f" of R: long cannot be read as int; R as written has no field "new", and the field has no default`, `object {"f":1,"d":3}`},
+			`{"f":1}`, "", `field "f" of R: long cannot be read as int; R in the writer's schema has no field "new", and the field has no default`, `object {"f":1,"d":3}`},
 		{`{"type":"record","name":"R","fields":[{"name":"e","type":{"type":"enum","name":"E","symbols":["B","A"]}}]}`, `{"type":"record","name":"R","fields":[{"name":"e","type":{"type":"enum","name":"E","symbols":["A"]}}]}`,
 			`{"e":"B"}`, "e", ``, `string "B"`},
 		{fmt.Sprintf(recursive, "long", "string"), fmt.Sprintf(recursive, "int", "int"),

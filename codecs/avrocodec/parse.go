@@ -55,7 +55,7 @@ func (p *parser) count(types int) error {
 // parse parses a type. namespace is the enclosing namespace. After an error, p.where has the position.
 func (p *parser) parse(v any, namespace string, depth int) (*node, error) {
 	if depth > MaxSchemaDepth {
-		return nil, fmt.Errorf("types defined more than %d deep inside each other", MaxSchemaDepth)
+		return nil, fmt.Errorf("types nested more than %d deep", MaxSchemaDepth)
 	}
 	if err := p.count(1); err != nil {
 		return nil, err
@@ -76,11 +76,11 @@ func (p *parser) parse(v any, namespace string, depth int) (*node, error) {
 		case []any, map[string]any:
 			return p.parse(t, namespace, depth+1)
 		case nil:
-			return nil, errors.New(`a type without the member "type"`)
+			return nil, errors.New(`a type without a "type"`)
 		}
-		return nil, errors.New(`the member "type" is neither a name nor a type`)
+		return nil, errors.New(`"type" is neither a name nor a type`)
 	}
-	return nil, errors.New("a type is a name, an object or an array of types")
+	return nil, errors.New("a type has to be a name, an object or an array of types")
 }
 
 // named returns the type with the given name. As in Java's libraries, a name without a namespace may also be that of a
@@ -159,7 +159,7 @@ func (p *parser) complex(t string, v map[string]any, namespace string, depth int
 func (p *parser) collection(k kind, member string, v map[string]any, namespace string, depth int) (*node, error) {
 	inside, ok := v[member]
 	if !ok {
-		return nil, fmt.Errorf("%s without the member %q", k, member)
+		return nil, fmt.Errorf("%s without %q", k, member)
 	}
 	items, err := p.parse(inside, namespace, depth+1)
 	if err != nil {

@@ -17,7 +17,7 @@ func (p *parser) define(n *node, v map[string]any, namespace string) (inside str
 	if given, has := v["namespace"]; has && !strings.Contains(name, ".") {
 		space, ok := given.(string)
 		if !ok && given != nil {
-			return "", fmt.Errorf(`the "namespace" of %q is not text`, name)
+			return "", fmt.Errorf(`the "namespace" of %q is not a string`, name)
 		}
 		if ok {
 			namespace = space
@@ -31,7 +31,7 @@ func (p *parser) define(n *node, v map[string]any, namespace string) (inside str
 		return "", fmt.Errorf("a type cannot be called %q, which is a primitive type", n.name)
 	}
 	if p.names[n.name] != nil {
-		return "", fmt.Errorf("a second definition of %q", n.name)
+		return "", fmt.Errorf("%q is defined twice", n.name)
 	}
 	if dot := strings.LastIndexByte(n.name, '.'); dot >= 0 {
 		inside = n.name[:dot]
@@ -95,7 +95,7 @@ func checkName(name string, dotted bool) error {
 }
 
 func badName(name string) error {
-	return fmt.Errorf("%q is not a name: letters, digits and _, not starting with a digit", name)
+	return fmt.Errorf("%q is not a valid name: use letters, digits and _, and do not start with a digit", name)
 }
 
 // names returns an optional array of strings.
@@ -136,7 +136,7 @@ func (p *parser) record(t string, v map[string]any, namespace string, depth int)
 			return nil, err
 		}
 		if seen[f.name] {
-			return nil, fmt.Errorf("a second field %q", f.name)
+			return nil, fmt.Errorf("duplicate field %q", f.name)
 		}
 		seen[f.name] = true
 		n.fields = append(n.fields, f)
@@ -148,7 +148,7 @@ func (p *parser) record(t string, v map[string]any, namespace string, depth int)
 func (p *parser) field(item any, namespace string, depth int) (field, error) {
 	v, ok := item.(map[string]any)
 	if !ok {
-		return field{}, errors.New("a field is an object")
+		return field{}, errors.New("a field has to be an object")
 	}
 	name, ok := v["name"].(string)
 	if !ok {
@@ -197,7 +197,7 @@ func (p *parser) enum(v map[string]any, namespace string) (*node, error) {
 			return nil, err
 		}
 		if seen[s] {
-			return nil, fmt.Errorf("a second symbol %q", s)
+			return nil, fmt.Errorf("duplicate symbol %q", s)
 		}
 		seen[s] = true
 	}

@@ -187,7 +187,7 @@ var stricter = []struct{ reason, rule string }{
 	{"a boolean of", "a boolean is a byte of 0 or 1"},
 	{"not UTF-8", "a string is UTF-8"},
 	{"a block that ends at", "a block is as long as its size says"},
-	{"bytes that says that it has", "a block is as long as its size says: it has no room for its items"},
+	{"bytes that claims to have", "a block is as long as its size says: it has no room for its items"},
 	{"a block size of", "a block is as long as its size says: not negative, and within the record"},
 	{"values nested more", "the limit of depth"},
 	{"take no bytes", "the limit of values without bytes"},

@@ -335,7 +335,7 @@ func (res *resolver) fields(q resolution) ([]planField, error) {
 			continue
 		}
 		if !f.hasDefault {
-			if err := res.misfit(fmt.Errorf("%s as written has no field %q, and %s", w.name, f.name,
+			if err := res.misfit(fmt.Errorf("%s in the writer's schema has no field %q, and %s", w.name, f.name,
 				f.withoutDefault())); err != nil {
 				return nil, err
 			}

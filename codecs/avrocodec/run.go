@@ -227,7 +227,7 @@ func (m *machine) index(b []byte, i, of int) (index, next int) {
 	case next < 0 || !isInt(n, next-i):
 		return 0, m.fault.number(b, i, maxIntBytes)
 	case n < 0 || n >= int64(of):
-		return 0, m.fault.at(i, fmt.Sprintf("index %d where there are %d", n, of))
+		return 0, m.fault.at(i, fmt.Sprintf("index %d is out of range for %d choices", n, of))
 	}
 	return int(n), next
 }

@@ -65,8 +65,7 @@ func parseSchema(text string, references []codecs.NamedSchema, exact bool) (*Sch
 		return nil, err
 	}
 	if expanded := expandedSize(root); expanded > MaxExpandedTypes {
-		return nil, fmt.Errorf("the Avro schema uses its types so often inside each other that it stands for more than %d",
-			MaxExpandedTypes)
+		return nil, fmt.Errorf("the Avro schema is too complex: it expands to more than %d types", MaxExpandedTypes)
 	}
 	if err := p.checkDefaults(); err != nil {
 		return nil, err
@@ -131,7 +130,7 @@ func checkJSON(text string) error {
 		return nil
 	}
 	if len(text) == 0 {
-		return errors.New("an Avro schema without text")
+		return errors.New("the Avro schema is empty")
 	}
 	return fmt.Errorf("the Avro schema is not JSON: offset %d: %s", fault.Offset, fault.Reason)
 }

@@ -149,7 +149,7 @@ func (f *fit) inside(n *node, k codecs.Kind, t *codecs.Type) *codecs.MemberError
 	case t.Fields != nil:
 		return f.record(n, t.Fields)
 	case t.Values != nil && f.every:
-		return wrong("any members where the schema has %s", n.name)
+		return wrong("an object with arbitrary fields where the schema has %s", n.name)
 	}
 	return nil
 }
@@ -195,11 +195,9 @@ func (f *fit) members(n *node, members []codecs.TypeField) *codecs.MemberError {
 		has := slices.ContainsFunc(members, func(m codecs.TypeField) bool { return m.Name == field.name })
 		if !has && !field.hasDefault && !field.node.takesNull() {
 			if field.unfit != nil {
-				return wrong("the rows have no member for the field %q of the schema %s, and %s", field.name, n.name,
-					field.withoutDefault())
+				return wrong("the rows lack the field %q of the schema %s, and %s", field.name, n.name, field.withoutDefault())
 			}
-			return wrong("the schema %s has the field %q without a default, and the rows have no such member", n.name,
-				field.name)
+			return wrong("the schema %s has the field %q without a default, and the rows lack it", n.name, field.name)
 		}
 	}
 	return nil

@@ -91,9 +91,9 @@ func TestValidatorEdges(t *testing.T) {
 		{`"int"`, "\xFF\xFF\xFF\xFF\x1F", "out of range"},
 		{`"long"`, "\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF\x01", ""},
 		{`"boolean"`, "\x02", "a boolean of 2"},
-		{`["null","long"]`, "\x04", "index 2 where there are 2"},
+		{`["null","long"]`, "\x04", "index 2 is out of range for 2 choices"},
 		{`["null","long","string"]`, "\x04\x04é", ""},
-		{`{"type":"enum","name":"E","symbols":["A"]}`, "\x02", "index 1 where there are 1"},
+		{`{"type":"enum","name":"E","symbols":["A"]}`, "\x02", "index 1 is out of range for 1 choices"},
 		// A character must not continue in the next value.
 		{`{"type":"record","name":"P","fields":[{"name":"a","type":"string"},{"name":"b","type":"long"}]}`, "\x02\xC3\xA9\x01", "not UTF-8"},
 		{`{"type":"record","name":"P","fields":[{"name":"a","type":"string"},{"name":"b","type":"float"}]}`, "\x02\xC3\xA9abc", "not UTF-8"},

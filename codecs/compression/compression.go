@@ -83,7 +83,7 @@ func (m Method) open(packed []byte) (io.ReadCloser, error) {
 		lz4Readers <- struct{}{}
 		return lz4Reader{lz4.NewReader(source)}, nil
 	}
-	return nil, fmt.Errorf("the method %q is unknown", m)
+	return nil, fmt.Errorf("unknown compression method %q", m)
 }
 
 // lz4Readers has an element for each open reader. More readers than processors would only take more buffers.

@@ -208,8 +208,8 @@ func (d *Decoder) row(row, member int) string {
 func (d *Decoder) refuses(row int, kind codecs.Value) string {
 	switch {
 	case kind.IsNull() && d.member(row, status).IsNull() && d.member(row, sentAt).IsNull():
-		return `not a change of Debezium, which has a member "op": for flattened rows "envelope" is "connect", and plain ` +
-			`rows need none`
+		return `not a Debezium change event, because it has no field "op": for flattened rows set "envelope" to ` +
+			`"connect", and for plain rows remove "envelope"`
 	case slices.Contains([]string{"c", "r", "u"}, kind.Str) && d.row(row, after) == "":
 		return `the change has no row in "after"`
 	}

@@ -22,8 +22,8 @@ func TestDecode(t *testing.T) {
 		{`{"before":{"id":2},"after":{"id":3},"op":"u"}`, "3", "2", ""},
 		{`{"before":{"id":2},"after":null,"op":"u"}`, "null", "null", `the change has no row in "after"`},
 		{`{"op":"t","ts_ms":1}`, "null", "null", ""},
-		{`{"id":5}`, "null", "null", `not a change of Debezium, which has a member "op": for flattened rows "envelope" is ` +
-			`"connect", and plain rows need none`},
+		{`{"id":5}`, "null", "null", `not a Debezium change event, because it has no field "op": for flattened rows set ` +
+			`"envelope" to "connect", and for plain rows remove "envelope"`},
 		{`{"payload":{"before":{"id":6},"after":null,"op":"d"}}`, "null", "6", ""},
 		{`{"op":`, "null", "null", "not valid JSON at offset 6: the text ends where a value is expected"},
 	}

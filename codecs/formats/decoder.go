@@ -113,7 +113,8 @@ func (d *decoder) newFieldWriter(s *schema, what string) *writer {
 // note adds the misfits of a schema to d.misfits.
 func (d *decoder) note(what string, misfits []string) {
 	for _, m := range misfits {
-		d.warn(fmt.Sprintf("%s is read as it is written where it does not fit the %s: %s", what, d.format.text, m))
+		d.warn(fmt.Sprintf("%s does not fit the %s, so the fields that differ are read as written: %s",
+			what, d.format.text, m))
 	}
 }
 
@@ -191,7 +192,7 @@ func (d *decoder) Prepare(ctx context.Context, values [][]byte) error {
 // schema to d.unparsed instead.
 func (d *decoder) add(id uint32) error {
 	if id == 0 && d.format.translated {
-		d.byID[id] = &writer{refused: "the schema id is 0: the source has found no usable schema in Kafka's registry"}
+		d.byID[id] = &writer{refused: "the schema id is 0: the source found no usable schema in Kafka's registry"}
 		return nil
 	}
 	source, err := d.format.sourceByID(id)
@@ -479,10 +480,11 @@ func (d *decoder) report(w *writer, bad []codecs.RowError) {
 // frame is unknown.
 func unknownFrame(v []byte) string {
 	if id, _, framed := codecs.CutConfluent(v); framed {
-		return fmt.Sprintf("; it starts like a frame of the schema id %d, which is not registered", id)
+		return fmt.Sprintf("; it starts with the header for the schema id %d, which is not registered", id)
 	}
 	if mark, _, framed := codecs.CutSingleObject(v); framed {
-		return fmt.Sprintf("; it starts like a frame of the schema fingerprint %016x, which the topic's subject does not have", mark)
+		return fmt.Sprintf("; it starts with the header for the schema fingerprint %016x, which the topic's subject does "+
+			"not have", mark)
 	}
 	return ""
 }

@@ -171,7 +171,7 @@ func TestSource(t *testing.T) {
 		{codecs.FormatSpec{Topic: "other", Schema: "orders-value:latest"}, "avro, schema orders-value version 2", true},
 		{codecs.FormatSpec{Topic: "other", Schema: "orders-value:1"}, "avro, schema orders-value version 1", true},
 		{codecs.FormatSpec{Topic: "other", Schema: "orders-value:7"}, `there is no version 7 of the subject "orders-value"`, false},
-		{codecs.FormatSpec{Topic: "other", Schema: "orders-value:x"}, "neither a number", false},
+		{codecs.FormatSpec{Topic: "other", Schema: "orders-value:x"}, "has to be a positive number", false},
 		{codecs.FormatSpec{Topic: "other", Schema: "none"}, `there is no subject "none"`, false},
 		{codecs.FormatSpec{Topic: "other", Schema: versions[0]}, "avro, schema of the spec", true},
 		{codecs.FormatSpec{Topic: "other", Schema: `{"type":"recrd"}`}, `unknown type "recrd"`, false},
@@ -180,7 +180,7 @@ func TestSource(t *testing.T) {
 		{codecs.FormatSpec{Topic: "x", Schema: `syntax = "proto3"; message M { int64 v = 1; }`}, "protobuf, schema of the spec", true},
 		{codecs.FormatSpec{Topic: "x", Schema: `syntax = "proto3"; message M { int65 v = 1; }`}, "int65", false},
 		{codecs.FormatSpec{Topic: "x", Name: "protobuf", Schema: `syntax = "proto3";`}, "message", false},
-		{codecs.FormatSpec{Topic: "odd"}, `"XML" are not known`, false},
+		{codecs.FormatSpec{Topic: "odd"}, `unknown schema type "XML"`, false},
 		{codecs.FormatSpec{Topic: "orders", Name: "protobuf"}, `the format is "protobuf"`, false},
 	} {
 		f, err := library.Source(t.Context(), c.spec)
@@ -284,15 +284,15 @@ func TestEvolution(t *testing.T) {
 			`"8" "none"`,
 			`the schema with the id 6: …`,
 			`not valid Avro at offset 0, field "v": the record ends inside a number`,
-			`not valid Avro at offset 2: 6 bytes are left over; it starts like a frame of the schema id 77, which is not registered`,
-			`not valid Avro at offset 2, field "tag": a length of -39; it starts like a frame of the schema fingerprint 000000000000004d, which the topic's subject does not have`,
+			`not valid Avro at offset 2: 6 bytes are left over; it starts with the header for the schema id 77, which is not registered`,
+			`not valid Avro at offset 2, field "tag": a length of -39; it starts with the header for the schema fingerprint 000000000000004d, which the topic's subject does not have`,
 			`9 "y"`)
 	}
 	plain := source(t, library, codecs.FormatSpec{Topic: "t", Name: "json"}).Decoder(codecstest.Paths(t, "v", "tag"))
 	want(t, decode(t, plain,
 		[]byte(`{"v":1,"tag":null}`), encode(t, framed(v1), versions[0], `{"v":2}`), encode(t, framed(alien), `{"type":"record","name":"R","fields":[{"name":"v","type":"string"}]}`, `{"v":"3"}`),
 		append(framed(77), '{', '}')),
-		`1 null`, `2 null`, `"3" null`, `not a JSON object; it starts like a frame of the schema id 77, which is not registered`)
+		`1 null`, `2 null`, `"3" null`, `not a JSON object; it starts with the header for the schema id 77, which is not registered`)
 }
 
 // TestEvolutionAgainstTheReader: a schema that has gone beyond what the reader's can take
@@ -301,7 +301,7 @@ func TestEvolutionAgainstTheReader(t *testing.T) {
 	t.Parallel()
 	const old = `{"type":"record","name":"R","fields":[{"name":"k","aliases":["key"],"type":"string"},{"name":"v","type":"int"},{"name":"gone","type":"long"},
 		{"name":"in","type":["null",{"type":"record","name":"In","fields":[{"name":"x","aliases":["y"],"type":"double","default":1.5},{"name":"z","type":"int"}]}],"default":null}]}`
-	const told = `the schema with the id 2 is read as it is written where it does not fit the schema t-value version 1: `
+	const told = `the schema with the id 2 does not fit the schema t-value version 1, so the fields that differ are read as written: `
 	for _, c := range []struct{ name, schema, row, want, misfits string }{
 		{"a field that is not needed is gone", `{"type":"record","name":"R","fields":[{"name":"v","type":"int"},{"name":"k","type":"string"}]}`, `{"k":"a","v":1}`, `"a" 1 null`, ``},
 		{"a field that is not needed has another type", `{"type":"record","name":"R","fields":[{"name":"k","type":"string"},{"name":"v","type":"int"},{"name":"gone","type":"string"}]}`, `{"k":"a","v":1,"gone":"x"}`, `"a" 1 null`, ``},
@@ -314,7 +314,7 @@ func TestEvolutionAgainstTheReader(t *testing.T) {
 		{"a needed field may be null, or has another type", `{"type":"record","name":"R","fields":[{"name":"k","type":"string"},{"name":"v","type":["null","string"]}]}`, `{"k":"a","v":"x"}`, `"a" "x" null`,
 			told + `field "v" of R: string cannot be read as int`},
 		{"a needed field is gone", `{"type":"record","name":"R","fields":[{"name":"key","type":"string"}]}`, `{"key":"a"}`, `"a" null null`,
-			told + `R as written has no field "v", and the field has no default`},
+			told + `R in the writer's schema has no field "v", and the field has no default`},
 		{"a needed field has another type", `{"type":"record","name":"R","fields":[{"name":"key","type":"string"},{"name":"v","type":"string"}]}`, `{"key":"a","v":"x"}`, `"a" "x" null`,
 			told + `field "v" of R: string cannot be read as int`},
 		{"an inner field that is needed has another type", `{"type":"record","name":"R","fields":[{"name":"key","type":"string"},{"name":"v","type":"int"},
@@ -346,7 +346,7 @@ func TestEvolutionAgainstTheReader(t *testing.T) {
 func TestEvolutionOfMessages(t *testing.T) {
 	t.Parallel()
 	const old = `syntax = "proto3"; message M { int32 v = 1; string unused = 2; In in = 3; message In { double x = 1; int64 y = 2; } }`
-	const told = `the schema with the id 2, message M, is read as it is written where it does not fit the schema t-value version 1: `
+	const told = `the schema with the id 2, message M, does not fit the schema t-value version 1, so the fields that differ are read as written: `
 	for _, c := range []struct{ name, language, schema, row, want, misfits string }{
 		{"the same", "PROTOBUF", old, `{"v":1,"in":{"x":2.5}}`, `1 2.5`, ``},
 		{"fields that are not needed have other types", "PROTOBUF", `syntax = "proto3"; message M { sint64 v = 1; int64 unused = 2; In in = 3; message In { float x = 1; string y = 2; } }`, `{"v":1,"unused":7,"in":{"x":2.5,"y":"z"}}`, `1 2.5`, ``},

@@ -69,7 +69,7 @@ func parseWith(compiler *protocodec.Compiler, text *registry.Schema) *schema {
 		}
 	case registry.JSON:
 	default:
-		s.err = fmt.Errorf("schemas of type %q are not known", text.Type)
+		s.err = fmt.Errorf("unknown schema type %q", text.Type)
 	}
 	return s
 }

@@ -44,7 +44,7 @@ func (s *Shape) Add(row []byte) error {
 	}
 	s.add(&s.row, parsed)
 	if s.members > maxShapeMembers {
-		return fmt.Errorf("the rows have more than %d different members", maxShapeMembers)
+		return fmt.Errorf("the rows have more than %d different fields", maxShapeMembers)
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func TestShapeRefuses(t *testing.T) {
 	for i := range maxShapeMembers + 1 {
 		wide.WriteString(`,"m` + strings.Repeat("x", i%7) + string(codecs.AppendJSON(nil, codecs.IntValue(int64(i)))) + `":1`)
 	}
-	if err := shape.Add([]byte("{" + wide.String()[1:] + "}")); err == nil || !strings.Contains(err.Error(), "different members") {
+	if err := shape.Add([]byte("{" + wide.String()[1:] + "}")); err == nil || !strings.Contains(err.Error(), "different fields") {
 		t.Errorf("%v", err)
 	}
 }

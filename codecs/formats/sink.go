@@ -85,7 +85,8 @@ func fieldsOf(row *codecs.Type) (*codecs.Type, error) {
 	for i, m := range row.Fields {
 		name := codecs.FieldName(m.Name)
 		if other, double := taken[name]; double {
-			err := &codecs.MemberError{Reason: fmt.Sprintf("in a schema it is called %q, as %q is", name, other)}
+			err := &codecs.MemberError{Reason: fmt.Sprintf("its name in a schema would be %q, the same as that of %q",
+				name, other)}
 			return nil, misfit(err.Within(codecs.Step{Member: name}))
 		}
 		taken[name] = m.Name
@@ -192,7 +193,7 @@ func (f *rowFormat) made(ctx context.Context, row *codecs.Type) error {
 	none := f.takes(row, false)
 	switch {
 	case none == nil:
-		f.notice = fmt.Sprintf("not every row has a place in the %s, and those that have none are skipped: %v", f.text, why)
+		f.notice = fmt.Sprintf("rows that do not fit the %s are skipped: %v", f.text, why)
 		return nil
 	case fault.KindOf(err) == fault.Conflict:
 		return err
@@ -245,7 +246,7 @@ func (f *rowFormat) derive(ctx context.Context, row *codecs.Type, before *schema
 func (f *rowFormat) propose(ctx context.Context, draft registry.Draft, sources []codecs.NamedSchema,
 	row *codecs.Type, text string) error {
 	if f.library.registry == nil {
-		return invalid("no schemas are registered here, and records are written behind the id of one")
+		return invalid("no schema registry is available here, and records need the id of a registered schema")
 	}
 	f.reader, f.text = parse(&registry.Schema{Type: draft.Type, Text: draft.Text, Sources: sources}), text
 	if err := f.narrow(row); err != nil {
@@ -256,7 +257,7 @@ func (f *rowFormat) propose(ctx context.Context, draft registry.Draft, sources [
 		return fmt.Errorf("compare the %s with those of %q: %w", text, f.subjectName(), err)
 	}
 	if len(reasons) > 0 {
-		return fault.New(fault.Conflict, codeIncompatible, "the %s is not compatible with the versions of %q before it: %s",
+		return fault.New(fault.Conflict, codeIncompatible, "the %s is not compatible with the earlier versions of %q: %s",
 			text, f.subjectName(), strings.Join(reasons, ", "))
 	}
 	f.draft = &draft

@@ -76,7 +76,7 @@ func (l *Library) source(ctx context.Context, spec codecs.FormatSpec, translated
 		if f.bare = parse(&registry.Schema{Type: registry.Avro, Text: spec.Written}); f.bare.err != nil {
 			err = invalid("the schema of the file: %w", f.bare.err)
 		} else if f.reader.avro == nil {
-			err = invalid("the file is one of %q, and the schema of the spec is not", codecs.FormatAvro)
+			err = invalid("the file has the format %q, but the schema in the spec does not", codecs.FormatAvro)
 		}
 	}
 	if err != nil {
@@ -165,7 +165,8 @@ func (f *format) registered(spec codecs.FormatSpec) error {
 		if spec.Schema == "" && spec.Name == "" {
 			return nil
 		}
-		return invalid("no schemas are registered here: %q needs one in the spec", cmp.Or(spec.Name, codecs.FormatAvro))
+		return invalid(`no schema registry is available here: the format %q needs a "schema" in the spec`,
+			cmp.Or(spec.Name, codecs.FormatAvro))
 	}
 	version, err := f.library.registry.At(subject, number)
 	switch {
@@ -208,7 +209,7 @@ func ParseSubject(text string) (subject string, number int, err error) {
 	}
 	number, err = strconv.Atoi(version)
 	if err != nil || number < 1 {
-		return "", 0, invalid(`the version in %q is neither a number from 1 nor "latest"`, text)
+		return "", 0, invalid(`the version in %q has to be a positive number or "latest"`, text)
 	}
 	return subject, number, nil
 }
@@ -226,7 +227,7 @@ func (f *format) pinned(spec codecs.FormatSpec) error {
 	number, subject := p.number, p.subject
 	n, err := strconv.Atoi(p.id)
 	if err != nil || subject == "" || f.library.registry == nil {
-		return fault.New(fault.Internal, "internal", "%q is no schema of this registry", spec.Pin)
+		return fault.New(fault.Internal, "internal", "%q is not a schema of this registry", spec.Pin)
 	}
 	if f.reader, err = f.library.byID(n); err != nil {
 		return fmt.Errorf("look for the schema with the id %d, version %s of %q, that the query reads with: %w", n, number,
@@ -243,7 +244,7 @@ func (f *format) check(spec codecs.FormatSpec) error {
 	case f.reader.err != nil:
 		return invalid("the %s: %w", f.text, f.reader.err)
 	case spec.Name != "" && spec.Name != has:
-		return invalid("the format is %q, and the %s is one of %q", spec.Name, f.text, has)
+		return invalid("the format is %q, but the %s is for the format %q", spec.Name, f.text, has)
 	}
 	if f.reader.language == registry.JSON {
 		f.reader = nil // records are not checked against JSON Schemas

@@ -80,7 +80,7 @@ func (f *format) registeredType(ctx context.Context, spec codecs.FormatSpec) err
 		return err
 	}
 	if f.library.registry == nil {
-		return invalidMessage(`no schemas are registered here: "message" needs a "schema" in the spec`)
+		return invalidMessage(`no schema registry is available here: "message" needs a "schema" in the spec`)
 	}
 	if found, err := f.findInSubject(spec.Topic+OtherSuffix, spec.Message); found || err != nil {
 		return err

@@ -38,7 +38,7 @@ func (Formats) Inline(ctx context.Context, f codecs.InlineFormat, paths []codecs
 		}
 		row = s.Type()
 		if row.Kinds != codecs.Kinds(codecs.Object) {
-			return nil, invalid("the schema: records are objects, and its values are %s", row.Kinds)
+			return nil, invalid("the schema has to describe objects, not %s", row.Kinds)
 		}
 		if !f.JSON {
 			return codecs.DecodeJoined(paths, row.Leads, func(all []codecs.Path) codecs.Decoder {
@@ -61,7 +61,7 @@ func (Formats) Inline(ctx context.Context, f codecs.InlineFormat, paths []codecs
 			}), nil
 		}
 	default:
-		return nil, invalid("records are %q or %q, not %q", avroFormat, protobufFormat, f.Format)
+		return nil, invalid("the format has to be %q or %q, not %q", avroFormat, protobufFormat, f.Format)
 	}
 	return newShaped(row, &f, paths), nil
 }

@@ -76,7 +76,7 @@ func TestInlineJSON(t *testing.T) {
 		{times, `{"day":1699920000000,"t":1700000000123}`, `{"day":1699920000000,"t":1700000000123}`},
 		{times, `{"t":"2023-11-14T22:13:20"}`, `member "t": "2023-11-14T22:13:20" has no time zone, like Z or +01:00`},
 		{full(prices), `{}`, `{"price":2.50,"day":86400000,"key":"AQ=="}`},
-		{prices, `{"price":"12.50"}`, `{"price":12.50}`}, {prices, `{"price":"12,50"}`, `member "price": "12,50" is not what the schema has there`},
+		{prices, `{"price":"12.50"}`, `{"price":12.50}`}, {prices, `{"price":"12,50"}`, `member "price": "12,50" does not fit its type in the schema`},
 		{proto, `{"txnId":"a","big":"9007199254740993","amount":null,"x":1}`, `{"txn_id":"a","big":9007199254740993}`},
 		{proto, `{"big":12,"u":18446744073709551615,"n":"-4"}`, `{"big":12,"n":-4,"u":18446744073709551615}`},
 		{proto, `{"at":"1970-01-01T00:00:01.5Z","took":"1.5s"}`, `{"at":1500,"took":1500}`},
@@ -84,7 +84,7 @@ func TestInlineJSON(t *testing.T) {
 		{proto, `{"at":7,"any":{"a":[1]},"by":{"k":1},"inside":[{"txn_id":"b"},{}]}`, `{"at":7,"inside":[{"txn_id":"b"},{}],"by":{"k":1},"any":{"a":[1]}}`},
 		{full(proto), `{"amount":0}`, `{"txn_id":"","big":0,"amount":0,"inside":[],"by":{},"u":0}`},
 		{proto, `{"amount":"1.5","by":{"k":"-7"}}`, `{"amount":1.5,"by":{"k":-7}}`},
-		{proto, `{"big":"1e3"}`, `member "big": "1e3" is not what the schema has there`},
+		{proto, `{"big":"1e3"}`, `member "big": "1e3" does not fit its type in the schema`},
 		{proto, `{"at":"now"}`, `member "at": "now" is not a time`},
 	} {
 		var into codecs.Columns
@@ -149,7 +149,7 @@ func TestInlineRefuses(t *testing.T) {
 		`the schema: schema.proto:1:1: invalid character`:      {Format: "protobuf", Schema: `?`},
 		`the schema: schema.proto:1:8: could not resolve path`: {Format: "protobuf", Schema: `import "/etc/passwd"; message M {}`, JSON: true},
 		`the Protobuf schema has no message "N"`:               {Format: "protobuf", Schema: `message M {}`, Message: "N"},
-		`records are "avro" or "protobuf", not "xml"`:          {Format: "xml", Schema: `{}`},
+		`the format has to be "avro" or "protobuf", not "xml"`: {Format: "xml", Schema: `{}`},
 	} {
 		_, err := inline.Formats{}.Inline(t.Context(), f, nil)
 		if fault.KindOf(err) != fault.Invalid || !strings.HasPrefix(err.Error(), want) {
@@ -180,10 +180,10 @@ func TestInlineRecords(t *testing.T) {
 		format     codecs.InlineFormat
 		code, says string
 	}{
-		{codecs.InlineFormat{Format: "avro", Schema: `"string"`}, "invalid_format", "records are objects, and its values are string"},
-		{codecs.InlineFormat{Format: "avro", Schema: `"string"`, JSON: true}, "invalid_format", "records are objects, and its values are string"},
-		{codecs.InlineFormat{Format: "avro", Schema: `["null",{"type":"record","name":"R","fields":[]}]`}, "invalid_format", "its values are object or null"},
-		{codecs.InlineFormat{Format: "avro", Schema: `{"type":"array","items":"int"}`}, "invalid_format", "its values are array"},
+		{codecs.InlineFormat{Format: "avro", Schema: `"string"`}, "invalid_format", "has to describe objects, not string"},
+		{codecs.InlineFormat{Format: "avro", Schema: `"string"`, JSON: true}, "invalid_format", "has to describe objects, not string"},
+		{codecs.InlineFormat{Format: "avro", Schema: `["null",{"type":"record","name":"R","fields":[]}]`}, "invalid_format", "not object or null"},
+		{codecs.InlineFormat{Format: "avro", Schema: `{"type":"array","items":"int"}`}, "invalid_format", "not array"},
 		{codecs.InlineFormat{Format: "protobuf", Schema: inlineProto, Message: "Txm"}, codecs.CodeNoMessage, `no message "Txm"; did you mean "Txn"?`},
 		{codecs.InlineFormat{Format: "protobuf", Schema: `syntax = "proto3";`}, codecs.CodeNoMessage, "has no message"},
 	} {

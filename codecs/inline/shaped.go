@@ -177,7 +177,7 @@ func appendNumber(dst []byte, how codecs.TextMeaning, text string) ([]byte, *cod
 		ok = found && err == nil && strings.Trim(body, "-.0123456789") == ""
 	}
 	if !ok {
-		return nil, unfit("%q is not what the schema has there", text)
+		return nil, unfit("%q does not fit its type in the schema", text)
 	}
 	return strconv.AppendInt(dst, ms, 10), nil
 }

@@ -206,7 +206,7 @@ func (d *Decoder) name(b []byte, i int, n *node, at int) (child *node, next, pla
 	start := i
 	i = jsontext.SkipSpace(b, i)
 	if i >= len(b) || b[i] != '"' {
-		return nil, d.fault.Unexpected(b, i, "a member name in double quotes"), 0
+		return nil, d.fault.Unexpected(b, i, "a field name in double quotes"), 0
 	}
 	end, escaped := jsontext.SkipString(b, i+1, &d.fault)
 	if end < 0 {

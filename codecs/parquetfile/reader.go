@@ -115,7 +115,7 @@ func checkEnd(in io.ReaderAt, size int64) error {
 		}
 	}
 	if string(end[4:]) != Magic {
-		return errors.New("the Parquet file is cut short, or still being written")
+		return errors.New("the Parquet file is truncated, or still being written")
 	}
 	if length := int64(end[0]) | int64(end[1])<<8 | int64(end[2])<<16 | int64(end[3])<<24; length > size {
 		return errors.New("the Parquet file is damaged: its footer is longer than the file")

@@ -349,7 +349,7 @@ func TestDamagedFiles(t *testing.T) {
 	rows := []string{`{"n":1,"s":"a","l":[{"b":true},null],"f":1.5}`, `{"n":2,"s":"b","l":[],"f":null}`}
 	file := write(t, learnt(rows...), rows...)
 	for size := range len(file) {
-		if _, err := read(file[:size]); err == nil || !strings.Contains(err.Error(), "cut short") {
+		if _, err := read(file[:size]); err == nil || !strings.Contains(err.Error(), "is truncated") {
 			t.Fatalf("the first %d bytes give %v", size, err)
 		}
 	}

@@ -185,7 +185,7 @@ func (w *writer) appendAny(dst []byte, t *message, members []datum.Member) ([]by
 	inside := t.any.built.message(d).root
 	members = slices.Delete(members, at, at+1)
 	if inside.isWellKnown() && (len(members) != 1 || members[0].Name != "value") {
-		return nil, wrong(`an Any with a %s has only the members "@type" and "value"`, inside.name)
+		return nil, wrong(`an Any with a %s has only the fields "@type" and "value"`, inside.name)
 	}
 	if err := w.enter(1); err != nil {
 		return nil, err

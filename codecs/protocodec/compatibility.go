@@ -65,7 +65,7 @@ func (c *comparison) messages(w, r protoreflect.MessageDescriptors, path string)
 		if other := r.ByName(m.Name()); other != nil && !other.IsMapEntry() {
 			c.message(m, other, at)
 		} else {
-			c.add(messageRemoved, at, "The message", "is missing, and there in the writer's schema")
+			c.add(messageRemoved, at, "The message", "is missing, but the writer's schema has it")
 		}
 	}
 }
@@ -83,7 +83,7 @@ func (c *comparison) message(w, r protoreflect.MessageDescriptor, path string) {
 		at := path + "/" + strconv.Itoa(int(f.Number()))
 		old := w.Fields().ByNumber(f.Number())
 		if f.Cardinality() == protoreflect.Required && (old == nil || old.Cardinality() != protoreflect.Required) {
-			c.add(requiredAdded, at, fieldName(f), "is required, and not in the writer's schema")
+			c.add(requiredAdded, at, fieldName(f), "is required, but missing in the writer's schema")
 		}
 		if old != nil {
 			c.field(old, f, at)
@@ -95,7 +95,7 @@ func (c *comparison) message(w, r protoreflect.MessageDescriptor, path string) {
 		f := fields.ByNumber(old.Number())
 		if old.Cardinality() == protoreflect.Required && (f == nil || f.Cardinality() != protoreflect.Required) {
 			c.add(requiredRemoved, path+"/"+strconv.Itoa(int(old.Number())), fieldName(old),
-				"is not required, and required in the writer's schema")
+				"is not required, but is required in the writer's schema")
 		}
 	}
 	c.oneofs(w, r, path)

@@ -22,7 +22,7 @@ func SchemaOf(name string, row *codecs.Type) (string, *codecs.MemberError) {
 
 func schemaOf(name string, row *codecs.Type, typed bool) (string, *codecs.MemberError) {
 	if row.Fields == nil {
-		return "", &codecs.MemberError{Reason: "its members are not known", Unknown: true}
+		return "", &codecs.MemberError{Reason: "its fields are not known", Unknown: true}
 	}
 	d := deriver{typed: typed, names: map[string]bool{"google": typed, "confluent": typed}} // packages of imports
 	if _, err := d.message(row, name); err != nil {
@@ -73,7 +73,7 @@ func (d *deriver) message(t *codecs.Type, name string) (string, *codecs.MemberEr
 	for _, m := range t.Fields {
 		line, err := d.field(m, name)
 		if other := camel[jsonName(m.Name)]; err == nil && other != "" {
-			err = wrong("it is called like %q in the JSON of Protobuf", other)
+			err = wrong("it has the same JSON name in Protobuf as %q", other)
 		}
 		if err != nil {
 			return "", err.Within(codecs.Step{Member: m.Name})
@@ -132,9 +132,9 @@ func (d *deriver) inside(t *codecs.Type, name string) (string, *codecs.MemberErr
 	case !t.Known():
 		return "", &codecs.MemberError{Reason: "its type is not known", Unknown: true}
 	case t.Kinds.Nullable():
-		return "", wrong("it may be null, which Protobuf has not inside of lists and maps")
+		return "", wrong("it may be null, which Protobuf does not allow in lists and maps")
 	case values.Has(codecs.Array), values.Has(codecs.Object) && t.Fields == nil:
-		return "", wrong("a list or map right inside of a list or map, which Protobuf has not")
+		return "", wrong("Protobuf does not allow a list or map directly inside a list or map")
 	}
 	return d.one(t, name)
 }

@@ -100,7 +100,7 @@ func (w *writer) appendMessage(dst []byte, t *message, v datum.Datum) ([]byte, *
 
 func (w *writer) appendMembers(dst []byte, t *message, members []datum.Member) ([]byte, *codecs.MemberError) {
 	if t.special != general {
-		return nil, wrong("a row is written, and the schema is %s", t.name)
+		return nil, wrong("a row cannot be written as the well-known type %s", t.name)
 	}
 	values := new(datum.Scratch).Fields(len(t.fields))
 	for i := range members {
@@ -124,7 +124,8 @@ func (w *writer) appendMembers(dst []byte, t *message, members []datum.Member) (
 		}
 		if f.oneof >= 0 {
 			if other := set[f.oneof]; other > 0 {
-				return nil, wrong("only one of %q and this may be set", t.fields[other-1].name).Within(codecs.Step{Member: f.name})
+				return nil, wrong("it cannot be set together with %q, which is in the same oneof",
+					t.fields[other-1].name).Within(codecs.Step{Member: f.name})
 			}
 			set[f.oneof] = place + 1
 		}
@@ -294,7 +295,7 @@ func (w *writer) appendMap(dst []byte, f *field, members []datum.Member) ([]byte
 			dst, err := w.appendOne(dst, k, name)
 			switch {
 			case err != nil:
-				return nil, wrong("no key of a map of %s", k.describe())
+				return nil, wrong("not a valid key for a map with keys of type %s", k.describe())
 			case inside.Value.IsNull() && !v.takesNull():
 				return nil, misplaced(inside, v.describe())
 			}

@@ -64,7 +64,7 @@ func (f *field) integer(v datum.Datum) (int64, *codecs.MemberError) {
 	case v.Value.Kind == codecs.Uint:
 		return 0, wrong("%d is out of the range of %s", v.Value.Num, f.kind)
 	case isText || v.Value.IsNumber():
-		return 0, wrong("%s is not a whole number of 64 bits", codecs.AppendJSON(nil, v.Value))
+		return 0, wrong("%s is not a 64-bit integer", codecs.AppendJSON(nil, v.Value))
 	}
 	return 0, misplaced(v, f.describe())
 }
@@ -157,14 +157,14 @@ func (f *field) raw(v datum.Datum) ([]byte, *codecs.MemberError) {
 	case f.isString() && v.Value.Kind == codecs.String && utf8.ValidString(v.Value.Str):
 		return viewBytes(v.Value.Str), nil
 	case f.isString() && v.Value.Kind == codecs.String:
-		return nil, wrong("a text that is not UTF-8")
+		return nil, wrong("a string that is not UTF-8")
 	case f.isString():
 		return nil, misplaced(v, f.describe())
 	}
 	raw, ok := datum.Bytes(v.Value)
 	switch {
 	case !ok && v.Value.Kind == codecs.String:
-		return nil, wrong("a text that is not base64 where the schema has bytes")
+		return nil, wrong("a string that is not base64 where the schema has bytes")
 	case !ok:
 		return nil, misplaced(v, f.describe())
 	}
@@ -196,7 +196,7 @@ func (w *writer) appendTime(dst []byte, t *message, v datum.Datum) ([]byte, *cod
 	case t.special == timestamp:
 		ms, err := codecs.Instants{}.Text(v.Value.Str)
 		if err != nil {
-			return nil, wrong(`%v; it is a time like "2024-03-05T14:07:00Z", as text or in milliseconds since 1970`, err)
+			return nil, wrong(`%v; write a time like "2024-03-05T14:07:00Z", or a number of milliseconds since 1970`, err)
 		}
 		seconds, nanos = ms/1000, ms%1000*1_000_000+v.Nanos()
 	default:

@@ -30,7 +30,7 @@ func schemaAfter(text string, before *Message, row *codecs.Type, typed bool) (st
 	file := before.descriptor.ParentFile()
 	e.names, e.typed, e.scope = namesIn(file), typed, "."
 	if row.Fields == nil {
-		return "", &codecs.MemberError{Reason: "its members are not known", Unknown: true}
+		return "", &codecs.MemberError{Reason: "its fields are not known", Unknown: true}
 	}
 	var err error
 	if e.file, err = parser.Parse(mainFile, strings.NewReader(e.text), reporter.NewHandler(nil)); err != nil {
@@ -138,7 +138,7 @@ func (e *evolver) message(m *message, d protoreflect.MessageDescriptor, members 
 		if f := m.named(member.Name); f != nil {
 			err = e.change(f, d.Fields().ByNumber(protoreflect.FieldNumber(f.number)), body, member, name)
 		} else if added[jsonName(member.Name)] {
-			err = wrong("it is called like another member in the JSON of Protobuf")
+			err = wrong("it has the same JSON name in Protobuf as another field")
 		} else {
 			var field string
 			field, err = e.field(member, name)

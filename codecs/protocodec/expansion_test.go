@@ -134,7 +134,7 @@ func TestInvalidAny(t *testing.T) {
 		`{"@type":"x/Other"}`:                      `no message for the type "x/Other"`,
 		`{"@type":3}`:                              `no message for the type 3`,
 		`{"@type":"x/base.Box","kgs":1}`:           `kgs`,
-		`{"@type":"x/google.protobuf.Int32Value"}`: `only the members "@type" and "value"`,
+		`{"@type":"x/google.protobuf.Int32Value"}`: `only the fields "@type" and "value"`,
 		`{"type_url":"x/base.Box","kg":1}`:         `kg`,
 	} {
 		if _, err := NewEncoder(m).AppendJSON(nil, []byte(`{"load":`+load+`}`)); err == nil || !strings.Contains(err.Error(), want) {

@@ -176,7 +176,7 @@ func TestDefaultsAreBounded(t *testing.T) {
 	record := bytes.Repeat([]byte{0x0A, 0}, 1<<16)
 	for _, path := range []string{"", "w[0]"} {
 		_, reason := decodeOne(t, m, record, path)
-		if !strings.HasSuffix(reason, `field "w": messages that stand for too many defaults`) {
+		if !strings.HasSuffix(reason, `field "w": messages that expand to too many default values`) {
 			t.Errorf("%q: %q", path, reason)
 		}
 	}

@@ -183,7 +183,7 @@ func unmarshal(record []byte, into proto.Message) (err error, panicked bool) {
 // allowed reports whether a record may be refused that protobuf-go takes: for its depth,
 // its defaults, or a proto2 text that is not UTF-8.
 func allowed(m protoreflect.Message, reason string) bool {
-	for _, part := range []string{"nested more than", "too many defaults"} {
+	for _, part := range []string{"nested more than", "too many default values"} {
 		if bytes.Contains([]byte(reason), []byte(part)) {
 			return true
 		}

@@ -142,7 +142,7 @@ func (m *machine) message(a *action, b []byte, i int, group uint32, depth int) i
 		return m.fault.tooDeep(i)
 	}
 	if m.fill -= a.sub.msg.fill; m.fill < 0 {
-		return m.fault.at(i, "messages that stand for too many defaults")
+		return m.fault.at(i, "messages that expand to too many default values")
 	}
 	a.sub.setDefaults(m)
 	end := m.run(a.sub, b, i, group, depth)

@@ -136,7 +136,7 @@ func compileWith(ctx context.Context, texts map[string]string, prepare frontEnd)
 	find := func(name string) (protocompile.SearchResult, error) {
 		text, known := findText(texts, name)
 		if !known {
-			return protocompile.SearchResult{}, errors.New("there is no reference of this name")
+			return protocompile.SearchResult{}, errors.New("there is no reference with this name")
 		}
 		return prepare(name, text)
 	}
@@ -165,7 +165,7 @@ func checkTexts(text string, references []codecs.NamedSchema) (map[string]string
 		_, double := texts[r.Name]
 		switch {
 		case double:
-			return nil, &SchemaError{File: r.Name, Reason: "two references of this name"}
+			return nil, &SchemaError{File: r.Name, Reason: "two references have this name"}
 		case isStandard(r.Name):
 			continue // the built-in file is used instead
 		}

@@ -29,8 +29,8 @@ func TestSchemaErrors(t *testing.T) {
 		{"syntax = \"proto3\";\nmessage M {\n  int32 a = 1\n}", "schema.proto:4:1: syntax error: expecting ';'"},
 		{"syntax = \"proto3\";\nmessage M { Other a = 1; }", "schema.proto:2:13: field M.a: unknown type Other"},
 		{"syntax = \"proto3\";\nmessage M { int32 a = 1; int32 b = 1; }", "schema.proto:2:36: message M: fields a and b both have the same tag 1"},
-		{"syntax = \"proto3\";\nimport \"/etc/passwd\";\nmessage M {}", `schema.proto:2:8: could not resolve path "/etc/passwd": there is no reference of this name`},
-		{"syntax = \"proto3\";\nimport \"other.proto\";\nmessage M {}", `schema.proto:2:8: could not resolve path "other.proto": there is no reference of this name`},
+		{"syntax = \"proto3\";\nimport \"/etc/passwd\";\nmessage M {}", `schema.proto:2:8: could not resolve path "/etc/passwd": there is no reference with this name`},
+		{"syntax = \"proto3\";\nimport \"other.proto\";\nmessage M {}", `schema.proto:2:8: could not resolve path "other.proto": there is no reference with this name`},
 		{"import \"schema.proto\";", `schema.proto:1:8: cycle found in imports: "schema.proto" -> "schema.proto"`},
 		{"message M { optional int32 a = 1; }\n" + strings.Repeat("message A {", MaxSchemaDepth+1), "schema.proto:2:540: brackets nested more than 48 deep"},
 		{"message " + strings.Repeat("a", MaxNameBytes) + "{}", "schema.proto:1:1033: a name of more than 1024 bytes"},
@@ -101,7 +101,7 @@ func TestReferences(t *testing.T) {
 	if _, err := ParseSchema(context.Background(), `import "a.proto"; message M {}`, cycle); err == nil || !strings.Contains(err.Error(), "cycle found in imports") {
 		t.Errorf("a cycle: %v", err)
 	}
-	if _, err := ParseSchema(context.Background(), main, []codecs.NamedSchema{money, money}); err == nil || err.Error() != "shop/money.proto: two references of this name" {
+	if _, err := ParseSchema(context.Background(), main, []codecs.NamedSchema{money, money}); err == nil || err.Error() != "shop/money.proto: two references have this name" {
 		t.Errorf("two of a name: %v", err)
 	}
 	canceled, cancel := context.WithCancel(context.Background())

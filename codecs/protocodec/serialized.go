@@ -44,7 +44,7 @@ func SchemaText(ctx context.Context, text string, references []codecs.NamedSchem
 	}
 	d := &descriptorpb.FileDescriptorProto{}
 	if err := proto.Unmarshal(raw, d); err != nil {
-		return "", &SchemaError{File: mainFile, Reason: "base64 of what is not a FileDescriptorProto"}
+		return "", &SchemaError{File: mainFile, Reason: "the base64 text is not a FileDescriptorProto"}
 	}
 	d.Name, d.SourceCodeInfo = proto.String(mainFile), nil
 	if err := measureDescriptor(d); err != nil {
@@ -67,7 +67,8 @@ func SchemaText(ctx context.Context, text string, references []codecs.NamedSchem
 		return "", err
 	}
 	if got, err := again.Normal(); err != nil || got != want {
-		return "", errors.Join(&SchemaError{File: mainFile, Reason: "the descriptor has what a .proto file cannot say"}, err)
+		return "", errors.Join(&SchemaError{File: mainFile, Reason: "the descriptor cannot be expressed as a " +
+			".proto file"}, err)
 	}
 	return written, nil
 }

@@ -59,7 +59,7 @@ func (f *fit) items(to *field, t *codecs.Type) *codecs.MemberError {
 // element compares the type of the values in a list or map.
 func (f *fit) element(to *field, t *codecs.Type) *codecs.MemberError {
 	if !t.Anything() && f.every && t.Kinds.Nullable() && !to.takesNull() {
-		return wrong("it may be null, which Protobuf has not inside of lists and maps")
+		return wrong("it may be null, which Protobuf does not allow in lists and maps")
 	}
 	return f.one(to, t)
 }
@@ -71,7 +71,8 @@ func (f *fit) entries(to *field, t *codecs.Type) *codecs.MemberError {
 	key, value := to.msg.entry()
 	if t.Values != nil {
 		if f.every && to.msg.fields[key].kind != protoreflect.StringKind && t.Name != to.mapName() {
-			return wrong("any members where the schema has a map of %s", to.msg.fields[key].describe())
+			return wrong("an object with arbitrary fields where the schema has a map with keys of type %s",
+				to.msg.fields[key].describe())
 		}
 		return f.element(&to.msg.fields[value], t.Values)
 	}
@@ -162,7 +163,7 @@ func (f *fit) message(to *message, t *codecs.Type) *codecs.MemberError {
 	case t.Fields != nil:
 		return f.members(to, t.Fields)
 	case t.Values != nil && f.every:
-		return wrong("any members where the schema has %s", to.name)
+		return wrong("an object with arbitrary fields where the schema has %s", to.name)
 	}
 	return nil
 }
@@ -188,7 +189,7 @@ func (f *fit) members(to *message, members []codecs.TypeField) *codecs.MemberErr
 		field := &to.fields[i]
 		if field.required && !slices.ContainsFunc(members,
 			func(m codecs.TypeField) bool { return to.named(m.Name) == field }) {
-			return wrong("the schema %s requires the field %q, and the rows have no such member", to.name, field.name)
+			return wrong("the schema %s requires the field %q, and the rows lack it", to.name, field.name)
 		}
 	}
 	return nil

@@ -44,7 +44,7 @@ var (
 	ErrInvalid     = errors.New("the record batch is malformed")
 	ErrTooLarge    = errors.New("a record or the unpacked batch is over the limit")
 	ErrCompression = errors.New("the compression type is not known")
-	ErrBusy        = errors.New("there is too little memory to unpack the batch at the moment")
+	ErrBusy        = errors.New("there is not enough memory to decompress the batch right now")
 )
 
 // Batch describes a decoded batch.

@@ -49,8 +49,8 @@ func (t *table) read(in *rowReader) ([]string, error) {
 
 func (t *table) wrongWidth(line, cells int) *brokenRow {
 	if t.header == 0 {
-		return &brokenRow{line: line, reason: fmt.Sprintf("line %d has %d cells, but the table has %d columns, and no header "+
-			"has their names", line, cells, len(t.columns))}
+		return &brokenRow{line: line, reason: fmt.Sprintf("line %d has %d cells, but the table has %d columns, and the "+
+			"file has no header that names them", line, cells, len(t.columns))}
 	}
 	return &brokenRow{line: line, reason: fmt.Sprintf("line %d of the table has %d cells, and its header in line %d has "+
 		"%d: a separator inside a value needs quotes around the value", line, cells, t.header, len(t.columns))}

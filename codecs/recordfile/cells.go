@@ -165,7 +165,7 @@ func (r *rowReader) quoted(open, n int) (at, end int, err error) {
 // because the text after that may belong to other rows.
 func (r *rowReader) badQuotes(open int, unended bool) error {
 	before := r.in.ahead()[:open]
-	return &brokenRow{line: r.line, unended: unended, reason: fmt.Sprintf("line %d, column %d of the table: a quotation "+
-		`mark is not in order: a value that has one stands in quotes and has it twice, like "5"" pipe"`,
+	return &brokenRow{line: r.line, unended: unended, reason: fmt.Sprintf("line %d, column %d of the table: misplaced "+
+		`quotation mark: put the value in quotes and double each quotation mark in it, like "5"" pipe"`,
 		r.in.line+bytes.Count(before, []byte{'\n'}), open-bytes.LastIndexByte(before, '\n'))}
 }

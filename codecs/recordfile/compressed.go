@@ -65,7 +65,7 @@ type wholeStream struct {
 func (s wholeStream) Read(b []byte) (int, error) {
 	n, err := s.in.Read(b)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = fmt.Errorf("the %s file is cut short", s.method)
+		err = fmt.Errorf("the %s file is truncated", s.method)
 	}
 	return n, err
 }

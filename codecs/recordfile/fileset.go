@@ -61,8 +61,8 @@ func OpenAll(files []File, o Options) (*Reader, error) {
 		s.left = append(s.left, f)
 	}
 	if runs := sortFiles(s.left); runs > 1 {
-		s.manyRuns = fmt.Sprintf("the files are of %d runs of queries, so rows may come twice; for the newest run alone, "+
-			"name the pattern 'FOLDER/**/%s-*'", runs, s.left[len(s.left)-1].run)
+		s.manyRuns = fmt.Sprintf("the files were written by %d runs of queries, so rows may be duplicated; to read only "+
+			"the newest run, use the pattern 'FOLDER/**/%s-*'", runs, s.left[len(s.left)-1].run)
 		s.continued = continues(s.left)
 	}
 	if o.Types && !o.Binary && !o.Lines {
@@ -99,8 +99,8 @@ func (s *fileSet) openNext() error {
 	if first {
 		s.schema = s.current.schema
 	} else if s.current.schema != s.schema {
-		return errors.New("if one of the files is Avro, all have to be, with the same schema: name a pattern that " +
-			"selects such files")
+		return errors.New("if one file is Avro, all have to be Avro with the same schema: use a pattern that selects " +
+			"only such files")
 	}
 	return nil
 }
@@ -200,7 +200,7 @@ func (s *fileSet) allNotes() []string {
 		add("", s.manyRuns)
 	}
 	if s.changes && !s.options.Table {
-		add("", `the files have changes of rows, and each change is a record; for the present rows, read the records with `+
+		add("", "the files contain changes of rows, one record per change; for the current rows, read the records with "+
 			`"table": {"key": …} in the source of a query`)
 	}
 	if s.current != nil {

@@ -109,7 +109,7 @@ func TestFilesOfFolders(t *testing.T) {
 			want: `{"zip":10,"n":1}{"zip":"01","n":1}`, remarks: "add --text zip"},
 		"zstd that begins with a skippable frame": {
 			files: filesOf("a.zst", "\x50\x2a\x4d\x18\x04\x00\x00\x00size"+"\x28\xb5\x2f\xfd\x20\x07\x39\x00\x00"+one), want: one},
-		"a damaged file": {files: filesOf("a", one, "b", "PAR1"), want: one, remarks: "^b: .*cut short"},
+		"a damaged file": {files: filesOf("a", one, "b", "PAR1"), want: one, remarks: "^b: .*is truncated"},
 		"schemas that differ": {files: filesOf("a", avroOf(t, "int", "", 1), "b", avroOf(t, "long", "", 1)),
 			want: "\x02\x02", remarks: "^b: .*same schema"},
 		"a sink of release 0.4": {
@@ -129,7 +129,7 @@ func TestFilesOfFolders(t *testing.T) {
 			o: Options{MarkDeletions: true},
 			want: change("upsert", 0) + change("upsert", 1) + `{"_op":"delete","_offset":2,"__deleted":"true"}` +
 				change("upsert", 3) + change("upsert", 4) + change("upsert", 0),
-			remarks: `2 runs .*aaaaaaaa-\*.*have changes`},
+			remarks: `2 runs .*aaaaaaaa-\*.*contain changes`},
 	} {
 		got, remarks := summary(OpenAll(c.files, c.o))
 		if got != c.want || (remarks == "") != (c.remarks == "") || !regexp.MustCompile(c.remarks).MatchString(remarks) {

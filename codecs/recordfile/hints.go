@@ -117,21 +117,22 @@ func (t *table) contradiction(c *column, next reading, f form) error {
 	wholeText := t.hints.option("text", c.name)
 	switch {
 	case next.kind == c.reading.kind:
-		return fmt.Errorf("line %d: the numbers have decimal points and decimal commas, so that those like 1.234 are ambiguous: say which sign it is with %s",
-			t.at(), t.hints.option("decimal", string(next.decimal)))
+		return fmt.Errorf("line %d: some numbers have a decimal point and others a decimal comma, so numbers like 1.234 "+
+			"are ambiguous: choose the decimal separator with %s", t.at(), t.hints.option("decimal", string(next.decimal)))
 	case next.kind == asText && f == isWord:
 		remedy := fmt.Sprintf("%s reads the whole column as text", wholeText)
 		if !strings.ContainsAny(c.word.cell, "0123456789") {
 			remedy += fmt.Sprintf(", %s reads %q as a missing value", t.hints.option("null", c.word.cell), c.word.cell)
 		}
-		return fmt.Errorf("line %d: the column %q has %q, which is not a number, and the rows before have been read without it: %s",
-			t.at(), c.name, c.word.cell, remedy)
+		return fmt.Errorf("line %d: the column %q has %q, which is not a number, but earlier rows were already read as "+
+			"numbers: %s", t.at(), c.name, c.word.cell, remedy)
 	case c.reading.kind == asText && c.passed == isMissing:
-		return fmt.Errorf("line %d: the column %q has a number, and only words like %q before it, which have been read as text: %s reads them as missing values, %s the numbers as text",
+		return fmt.Errorf("line %d: the column %q has a number, but earlier rows had only words like %q and were read as "+
+			"text: %s reads these words as missing values, and %s reads the numbers as text",
 			t.at(), c.name, c.missing.cell, t.hints.option("null", c.missing.cell), wholeText)
 	}
-	return fmt.Errorf("line %d: the column %q has a value of another kind than the rows before, which have been read without it: %s reads the whole column as text",
-		t.at(), c.name, wholeText)
+	return fmt.Errorf("line %d: the column %q has a value of a different type than earlier rows, which were already "+
+		"read: %s reads the whole column as text", t.at(), c.name, wholeText)
 }
 
 // maxNotes is the maximum number of notes on a table.
@@ -156,23 +157,23 @@ func (t *table) notes() []string {
 		case c.reading.kind != asText:
 		case c.words == 1 && c.numbers > 0 && c.word.line == t.second && !strings.ContainsAny(c.word.cell, "0123456789"):
 			if !units {
-				list = append(list, fmt.Sprintf("line %d: %q is not a number, so that the column %q is text; if the line has units, add %s, "+
-					"if it is the header, %s, and if the word stands for a missing value, %s", t.second, c.word.cell, c.name,
+				list = append(list, fmt.Sprintf("line %d: %q is not a number, so the column %q is text; if the line has units, "+
+					"add %s, if it is the header, %s, and if the word stands for a missing value, %s", t.second, c.word.cell, c.name,
 					t.hints.skipOption(t.second), t.hints.headerOption(t.second), t.hints.option("null", c.word.cell)))
 			}
 			units = true
 		case c.words > 0 && c.numbers > c.words && !strings.ContainsAny(c.word.cell, "0123456789"):
-			list = append(list, fmt.Sprintf("line %d: %q is not a number, so that the column %q is text; if it stands for a missing value, add %s",
-				c.word.line, c.word.cell, c.name, t.hints.option("null", c.word.cell)))
+			list = append(list, fmt.Sprintf("line %d: %q is not a number, so the column %q is text; if it stands for a "+
+				"missing value, add %s", c.word.line, c.word.cell, c.name, t.hints.option("null", c.word.cell)))
 		case c.numbers > 0 && isAccountingNegative(c.word.cell):
-			list = append(list, fmt.Sprintf("line %d: %q is not a number, so that the column %q is text; "+
-				"if it is a negative amount, save the file with a minus sign in front of such numbers",
-				c.word.line, c.word.cell, c.name))
+			list = append(list, fmt.Sprintf("line %d: %q is not a number, so the column %q is text; if it is a negative "+
+				"amount, save the file with a minus sign in front of such numbers", c.word.line, c.word.cell, c.name))
 		case c.isNumber():
-			list = append(list, fmt.Sprintf("line %d: %q in the column %q may have a decimal comma or a thousands separator, so that the column is text; say which with %s or %s",
+			list = append(list, fmt.Sprintf("line %d: %q in the column %q may have a decimal comma or a thousands "+
+				"separator, so the column is text; say which with %s or %s",
 				c.comma.line, c.comma.cell, c.name, t.hints.option("decimal", ","), t.hints.option("decimal", ".")))
 		case c.words > 0 && c.numbers > c.words && strings.ContainsFunc(c.word.cell, unicode.IsLetter):
-			list = append(list, fmt.Sprintf("line %d: %q is not a number, so that the column %q is text; if it has codes, add %s",
+			list = append(list, fmt.Sprintf("line %d: %q is not a number, so the column %q is text; if it has codes, add %s",
 				c.word.line, c.word.cell, c.name, t.hints.option("text", c.name)))
 		}
 	}

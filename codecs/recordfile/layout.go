@@ -215,8 +215,8 @@ func (l *layout) findHeader(named bool, h *Hints) error {
 		return nil
 	}
 	if number := firstNumber(row.cells); number != "" {
-		return fmt.Errorf("line %d: the table has no header, a first row with the names of its columns: there is %q; "+
-			"if that is a name, add %s", row.line, number, h.headerOption(row.line))
+		return fmt.Errorf("line %d: the table has no header with the names of its columns, because %q looks like a "+
+			"value; if it is a name, add %s", row.line, number, h.headerOption(row.line))
 	}
 	l.header = first
 	l.doubtHeader(h)

@@ -73,8 +73,8 @@ func TestSeparators(t *testing.T) {
 func TestNotes(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"a,v\nx,1\ny,sold out\nz,2\n": `line 3: "sold out" is not a number, so that the column "v" is text; if it stands for a missing value, add --null 'sold out'`,
-		"a;v\nx;1,234\ny;2,000\n":     `line 2: "1,234" in the column "v" may have a decimal comma or a thousands separator, so that the column is text; say which with --decimal , or --decimal .`,
+		"a,v\nx,1\ny,sold out\nz,2\n": `line 3: "sold out" is not a number, so the column "v" is text; if it stands for a missing value, add --null 'sold out'`,
+		"a;v\nx;1,234\ny;2,000\n":     `line 2: "1,234" in the column "v" may have a decimal comma or a thousands separator, so the column is text; say which with --decimal , or --decimal .`,
 		"a,v\nx,NA\ny,2\n":            "",
 	} {
 		r, err := Open(strings.NewReader(text), Options{Name: "x.csv"})
@@ -104,7 +104,7 @@ func TestAccountingNegatives(t *testing.T) {
 // TestCodeAmongNumbers checks the note on a code that turns a column of numbers into text, and that its advice works.
 func TestCodeAmongNumbers(t *testing.T) {
 	t.Parallel()
-	const note = `line 4: "12a" is not a number, so that the column "v" is text; if it has codes, add --text v`
+	const note = `line 4: "12a" is not a number, so the column "v" is text; if it has codes, add --text v`
 	for _, c := range []struct {
 		name, cells string
 		hints       Hints
@@ -135,9 +135,9 @@ func TestContradictions(t *testing.T) {
 		before, after string
 		want          string // error or value of the last row
 	}{
-		{"10115", "01067", `line 11: the column "v" has "01067", which is not a number, and the rows before have been read without it: --text v reads the whole column as text`},
+		{"10115", "01067", `line 11: the column "v" has "01067", which is not a number, but earlier rows were already read as numbers: --text v reads the whole column as text`},
 		{"1", "shut", `--null shut reads "shut" as a missing value`},
-		{"NA", "1", `--null NA reads them as missing values`},
+		{"NA", "1", `--null NA reads these words as missing values`},
 		{"1.234", "1,5", "--decimal ,"},
 		{"true", "maybe", "--text v"},
 		{"", "01067", `"01067"`},

@@ -120,7 +120,7 @@ func (t *textRecords) end() error {
 	case len(t.in.ahead()) > t.in.most:
 		return t.in.located(errTooLong)
 	case t.array > 0:
-		return fmt.Errorf("the JSON array that begins in line %d does not end: the file is cut short", t.array)
+		return fmt.Errorf("the JSON array that begins in line %d does not end: the file is truncated", t.array)
 	}
 	return io.EOF
 }

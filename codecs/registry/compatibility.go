@@ -67,7 +67,8 @@ func (s *session) compare(ctx context.Context, r *Registry, d *draft, level Leve
 	}
 	for _, v := range slices.Backward(versions) {
 		if ctx.Err() != nil {
-			return nil, fault.New(fault.Unavailable, codeOverloaded, "There is no time to compare the schema with all versions")
+			return nil, fault.New(fault.Unavailable, codeOverloaded,
+				"Comparing the schema with all versions timed out. Try again.")
 		}
 		old, err := s.schema(r, v.ID)
 		if err != nil {

@@ -59,5 +59,5 @@ func errQuota(format string, args ...any) error {
 }
 
 func errCorrupt(key string, err error) error {
-	return fault.New(fault.Corrupt, codeCorrupt, "document %q: %w", key, err)
+	return fault.New(fault.Corrupt, codeCorrupt, "stored metadata %q: %w", key, err)
 }

@@ -19,7 +19,7 @@ func TestFlaws(t *testing.T) {
 		{JSON, `{"$ref":"#/definitions/Adress","definitions":{"Address":{}}}`, "#/definitions/Adress"},
 		{JSON, `{"type":"record","name":"R","fields":[]}`, "looks like an Avro schema"},
 		{Protobuf, `syntax = "proto3"; message M { int32 n = 1 [(confluent.field_meta).doc = "n"]; }`, "unknown extension"},
-		{Avro, `{"type":"record","name":"R","namespace":"my-db.public.2fa","fields":[]}`, "is not a name"},
+		{Avro, `{"type":"record","name":"R","namespace":"my-db.public.2fa","fields":[]}`, "is not a valid name"},
 	} {
 		r, ctx := New(newFakeDocs(), Limits{}), t.Context()
 		d := Draft{Type: c.kind, Text: c.text}

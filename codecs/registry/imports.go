@@ -30,7 +30,7 @@ func (s *session) prepareWithImports(
 	}
 	for _, i := range d.Imports {
 		if ctx.Err() != nil {
-			return nil, nil, fault.New(fault.Unavailable, codeOverloaded, "There is no time to compile all imports")
+			return nil, nil, fault.New(fault.Unavailable, codeOverloaded, "Compiling the imports timed out. Try again.")
 		}
 		imported := Draft{Type: d.Type, Text: i.Text, References: references(i.Needs), Reads: d.Reads, Copied: d.Copied}
 		number, more, err := s.addImport(ctx, r, subject, i.Name, imported)

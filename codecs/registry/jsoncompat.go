@@ -47,9 +47,9 @@ func included(w, r any) []codecs.Incompatibility {
 	c := &inclusion{writer: w, reader: r, open: map[pair]int{}, same: map[pair]bool{}}
 	switch {
 	case refersElsewhere(w, w) || refersElsewhere(r, r):
-		c.add("/", notChecked, "refers to other schemas, which is not followed")
+		c.add("/", notChecked, "refers to other schemas, which are not compared")
 	case !reflect.DeepEqual(keyword(w, "$schema"), keyword(r, "$schema")):
-		c.add("/$schema", notChecked, "is of another draft than the writer's schema")
+		c.add("/$schema", notChecked, "uses a different draft than the writer's schema")
 	default:
 		c.within(w, r, "")
 	}
@@ -97,7 +97,7 @@ func (c *inclusion) within(w, r any, path string) {
 	}
 	reader, ok := r.(map[string]any)
 	if !ok { // the schema false accepts no value
-		c.add(orRoot(path), "TYPE_NARROWED", "takes nothing, and something in the writer's schema")
+		c.add(orRoot(path), "TYPE_NARROWED", "accepts no values, but the writer's schema accepts some")
 		return
 	}
 	key := pairOf(w, r)
@@ -229,7 +229,7 @@ func (c *inclusion) keyword(name string, w, r map[string]any, path string) {
 	case "anyOf":
 		branches, _ := r[name].([]any)
 		if !c.equal(w[name], r[name]) && !slices.ContainsFunc(branches, func(b any) bool { return c.holds(w, b) }) {
-			c.add(at, "UNION_NARROWED", "has no branch that takes all that the writer's schema does")
+			c.add(at, "UNION_NARROWED", "has no branch that accepts all values of the writer's schema")
 		}
 	case "exclusiveMinimum", "exclusiveMaximum", "multipleOf", "uniqueItems", "pattern", "format", "not", "oneOf",
 		"propertyNames",
@@ -310,7 +310,7 @@ func (c *inclusion) types(w, r map[string]any, at string) {
 		}
 	}
 	if len(missing) > 0 {
-		c.add(at, "TYPE_NARROWED", "does not take "+strings.Join(missing, ", ")+", which the writer's schema does")
+		c.add(at, "TYPE_NARROWED", "does not accept "+strings.Join(missing, ", ")+", which the writer's schema does")
 	}
 }
 
@@ -318,13 +318,13 @@ func (c *inclusion) values(w, r map[string]any, name, at string) {
 	takes, ok := valuesOf(map[string]any{name: r[name]})
 	has, named := valuesOf(w)
 	if !ok || !named {
-		c.add(at, "ENUM_ARRAY_NARROWED", "takes a few values only, and others in the writer's schema")
+		c.add(at, "ENUM_ARRAY_NARROWED", "accepts only the listed values, but the writer's schema accepts others")
 		return
 	}
 	for _, v := range has {
 		if !slices.ContainsFunc(takes, func(t any) bool { return c.equal(v, t) }) {
 			c.add(at, "ENUM_ARRAY_NARROWED",
-				"does not take the value "+fault.Clip(string(encode(v)), 80)+" of the writer's schema")
+				"does not accept the value "+fault.Clip(string(encode(v)), 80)+" of the writer's schema")
 		}
 	}
 }
@@ -337,7 +337,7 @@ func (c *inclusion) required(w, r map[string]any, at string) {
 	}
 	for _, name := range needs {
 		if !slices.ContainsFunc(has, func(h any) bool { return c.equal(h, name) }) {
-			c.add(at, "REQUIRED_ATTRIBUTE_ADDED", fmt.Sprintf("needs the member %s, which the writer's schema does not",
+			c.add(at, "REQUIRED_ATTRIBUTE_ADDED", fmt.Sprintf("requires the field %s, which the writer's schema does not",
 				encode(name)))
 		}
 	}
@@ -371,7 +371,7 @@ func (c *inclusion) additional(w, r map[string]any, at string) {
 	takes, _ := r["properties"].(map[string]any)
 	has, _ := w["properties"].(map[string]any)
 	if _, patterns := r["patternProperties"]; patterns && r["additionalProperties"] != true {
-		c.add(at, notChecked, "has patterns besides, which are not followed")
+		c.add(at, notChecked, "also has patternProperties, which are not compared")
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(has)) {

@@ -31,7 +31,7 @@ func parseJSON(text string, _ []codecs.NamedSchema) (parsed, error) {
 	case bool, map[string]any:
 		return &jsonParsed{value: v, canonical: string(encode(v))}, nil
 	}
-	return nil, errors.New("a JSON Schema is an object, true or false")
+	return nil, errors.New("a JSON Schema has to be an object, true or false")
 }
 
 // maxJSONDepth is the maximum nesting depth of a JSON Schema.
@@ -96,7 +96,7 @@ func jsonValue(text string) (any, error) {
 		return nil, fmt.Errorf("the schema is not JSON: %w", err)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("something follows the JSON of the schema")
+		return nil, errors.New("the schema has extra text after its JSON")
 	}
 	return v, nil
 }

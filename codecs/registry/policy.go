@@ -222,7 +222,7 @@ func (s *session) countSetting(r *Registry, prefix, subject string) error {
 		keys = keys[1:]
 	}
 	if len(keys) >= r.limits.Subjects {
-		return errQuota("There are %d subjects with settings, and that is the limit", r.limits.Subjects)
+		return errQuota("There are already %d subjects with settings, which is the limit", r.limits.Subjects)
 	}
 	return nil
 }

@@ -65,12 +65,11 @@ func (s *session) register(ctx context.Context, r *Registry, subject string, d *
 	case mode == ReadOnly || mode == ReadOnlyOverride:
 		return Version{}, errNotPermitted("Subject %s is in read-only mode", subject)
 	case mode == Import && d.ID == 0:
-		return Version{}, errNotPermitted("Subject %s is in import mode: a schema is registered there with its id", subject)
+		return Version{}, errNotPermitted(`Subject %s is in import mode: send the schema with its "id"`, subject)
 	case mode != Import && d.ID != 0:
-		return Version{}, errNotPermitted("Subject %s is not in import mode: the id of a schema is not chosen there", subject)
+		return Version{}, errNotPermitted(`Subject %s is not in import mode: send the schema without an "id"`, subject)
 	case mode != Import && d.Version != 0 && d.Version != record.next():
-		return Version{}, errInvalidSchema("Version %d is not one more than the version before it, %d", d.Version,
-			record.next()-1)
+		return Version{}, errInvalidSchema("Version %d does not follow the latest version, %d", d.Version, record.next()-1)
 	case mode != Import && !d.Copied:
 		if err := checkFlaw(d, alike); err != nil {
 			return Version{}, err
@@ -126,12 +125,12 @@ func (s *session) add(r *Registry, subject string, record *subjectRecord, d *dra
 			return Version{}, err
 		}
 	case len(record.Versions) >= r.limits.Versions:
-		return Version{}, errQuota("Subject %s has %d versions, and that is the limit; delete some for good", subject,
+		return Version{}, errQuota("Subject %s has %d versions, which is the limit; delete some permanently", subject,
 			len(record.Versions))
 	}
 	if len(record.Versions) == 0 {
 		if s.head.Subjects++; s.head.Subjects > r.limits.Subjects {
-			return Version{}, errQuota("There are %d subjects, and that is the limit; delete some for good", r.limits.Subjects)
+			return Version{}, errQuota("There are %d subjects, which is the limit; delete some permanently", r.limits.Subjects)
 		}
 	}
 	alike, err := s.alike(d) // again, because remove may have removed some of them
@@ -150,7 +149,7 @@ func (s *session) add(r *Registry, subject string, record *subjectRecord, d *dra
 		}
 	} else {
 		if s.head.Bytes += len(d.Text); s.head.Bytes > r.limits.TotalBytes {
-			return Version{}, errQuota("The schemas have %d bytes together, and %d is the limit; delete some for good",
+			return Version{}, errQuota("The schemas take %d bytes in total, and the limit is %d; delete some permanently",
 				s.head.Bytes, r.limits.TotalBytes)
 		}
 		if err := s.addSchema(id, subject, d); err != nil {
@@ -171,7 +170,7 @@ func (s *session) chooseID(d *draft, alike []int) (id int, known bool, err error
 	case d.ID == 0 && len(alike) > 0:
 		return alike[0], true, nil
 	case d.ID == 0 && s.head.LastID >= maxID:
-		return 0, false, errQuota("There are no more ids")
+		return 0, false, errQuota("All schema ids are used up")
 	case d.ID == 0:
 		return s.head.LastID + 1, false, nil
 	}

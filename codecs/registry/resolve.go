@@ -63,7 +63,7 @@ func (r *Registry) parse(t Type, text string, sources []codecs.NamedSchema) (par
 		return nil, errInvalidSchema("The schema type %q is not one of %s", fault.Clip(string(t), 80), r.typeNames())
 	}
 	if t != Protobuf && strings.TrimSpace(text) == "" {
-		return nil, errInvalidSchema(`The member "schema" is missing or empty: it has the text of the schema`)
+		return nil, errInvalidSchema(`Field "schema" is missing or empty: it has to contain the text of the schema`)
 	}
 	defer r.parsing.Begin(text, sources)()
 	p, err := read(text, sources)
@@ -121,7 +121,7 @@ func (w *walk) follow(references []Reference, depth int) error {
 	limits := w.registry.limits
 	for _, reference := range references {
 		if len(w.list) >= limits.References || depth >= limits.References {
-			return errInvalidSchema("The schema needs more than %d others", limits.References)
+			return errInvalidSchema("The schema has more than %d direct and indirect references", limits.References)
 		}
 		v, err := w.session.versionOf(reference.Subject, reference.Version, true)
 		if err != nil {
@@ -135,12 +135,12 @@ func (w *walk) follow(references []Reference, depth int) error {
 		known, again := w.texts[reference.Name]
 		switch {
 		case again && known != record.Text:
-			return errInvalidSchema("The name %q stands for two schemas among those it needs", fault.Clip(reference.Name, 80))
+			return errInvalidSchema("The reference name %q is used for two different schemas", fault.Clip(reference.Name, 80))
 		case again:
 			continue
 		}
 		if w.bytes += len(record.Text); w.bytes > limits.SchemaBytes {
-			return errInvalidSchema("The schemas that it needs have more than %d bytes", limits.SchemaBytes)
+			return errInvalidSchema("The referenced schemas have more than %d bytes in total", limits.SchemaBytes)
 		}
 		record.Text = unique.Make(record.Text).Value() // see Schema.Memory
 		w.texts[reference.Name] = record.Text
@@ -167,11 +167,11 @@ func (s *session) prepare(r *Registry, d Draft) (*draft, error) {
 		d.Type = Avro
 	}
 	if len(d.Text) > r.limits.SchemaBytes {
-		return nil, fault.New(fault.Unprocessable, CodeSchemaTooLarge, "The schema has %d bytes, and %d is the limit",
+		return nil, fault.New(fault.Unprocessable, CodeSchemaTooLarge, "The schema has %d bytes, but the limit is %d",
 			len(d.Text), r.limits.SchemaBytes)
 	}
 	if d.ID > maxID || d.ID < 0 || d.Version >= maxID || d.Version < 0 {
-		return nil, errInvalidSchema("The id and the version of a schema are numbers from 1 to %d", maxID-1)
+		return nil, errInvalidSchema("The id and the version of a schema have to be numbers from 1 to %d", maxID-1)
 	}
 	d.References = slices.Clone(d.References)
 	for i := range d.References {

@@ -63,7 +63,7 @@ func local[T any](r *Registry, look func(*session) (T, error)) (found T, err err
 			return found, cmp.Or(s.failed, err)
 		}
 	}
-	return found, fault.New(fault.Unavailable, codeOverloaded, "The registry changes too often to be read")
+	return found, fault.New(fault.Unavailable, codeOverloaded, "The registry kept changing during the read. Try again.")
 }
 
 // read returns the result of look, as local calls it, after this node knows all changes that were acknowledged before
@@ -82,7 +82,7 @@ func (r *Registry) change(ctx context.Context, alter func(*session) error) error
 	case r.writing <- struct{}{}:
 		defer func() { <-r.writing }()
 	case <-ctx.Done():
-		return fault.New(fault.Unavailable, codeOverloaded, "The registry has as many changes under way as it takes")
+		return fault.New(fault.Unavailable, codeOverloaded, "Waiting for other changes of the registry timed out. Try again.")
 	}
 	for range maxTries {
 		if err := r.docs.Confirm(ctx, bus.MetaShard); err != nil {
@@ -107,7 +107,8 @@ func (r *Registry) change(ctx context.Context, alter func(*session) error) error
 			return err
 		}
 	}
-	return fault.New(fault.Unavailable, codeOverloaded, "The registry changes too often to be changed")
+	return fault.New(fault.Unavailable, codeOverloaded,
+		"The change kept conflicting with other changes of the registry. Try again.")
 }
 
 func (s *session) transaction() bus.Txn {

@@ -132,7 +132,7 @@ func (l *linker) find(u *unit, used string) (found *unit, name string, _ error) 
 	case len(similar) > 1:
 		return nil, "", ambiguous(used)
 	case u.draft.Type == registry.Protobuf:
-		return nil, "", fmt.Errorf("%q imports %q: send that file too, as a further file of the form", u.file, used)
+		return nil, "", fmt.Errorf("%q imports %q: send that file too, as another field of the form", u.file, used)
 	}
 	return nil, "", nil
 }

@@ -70,7 +70,7 @@ func (c *Connections) Get(name string) (*Connection, error) {
 	names := c.Names()
 	switch {
 	case len(names) == 0:
-		return nil, fmt.Errorf("this node has no connection %q to Kafka: name it in --kafka", name)
+		return nil, fmt.Errorf("this node has no connection %q to Kafka: add it to --kafka", name)
 	case c.byName[name] == nil:
 		return nil, fmt.Errorf("this node has no connection %q to Kafka; --kafka has %s", name, strings.Join(names, ", "))
 	}

@@ -39,7 +39,7 @@ func TestParseList(t *testing.T) {
 	_, err := all.Get("c")
 	wantError(t, err, "--kafka has a, b")
 	_, err = (*Connections)(nil).Get("c")
-	wantError(t, err, "name it in --kafka")
+	wantError(t, err, "add it to --kafka")
 }
 
 func TestPasswordsNeedNoEscaping(t *testing.T) {
@@ -73,7 +73,7 @@ func TestInvalidAddresses(t *testing.T) {
 		"a=kafka://b?tls=1&tls=0":                  "exactly one value",
 		"a=kafka://b?tls=s3cret":                   "1 or 0",
 		"a=kafka://b?tls=0&ca=x":                   "need TLS",
-		"a=kafka://b?cert=x":                       "need each other",
+		"a=kafka://b?cert=x":                       "have to be given together",
 		"a=kafka://b?ca=missing.pem":               "ca: open missing.pem",
 		"a=kafka://b?ca=acl.go":                    "not a PEM file",
 		"a=kafka://u:s3cret@b?ca=me@home.pem":      "%40",

@@ -34,7 +34,7 @@ func newTransport(a *address, useTLS bool, dial Dialer) (transport, error) {
 	case a.hasTLSFiles() && !useTLS:
 		return t, errors.New("the options ca, cert and key need TLS")
 	case (t.cert == "") != (t.key == ""):
-		return t, errors.New("the options cert and key need each other; they may name the same file")
+		return t, errors.New("the options cert and key have to be given together; they may name the same file")
 	}
 	_, err := t.loadTLS()
 	return t, err

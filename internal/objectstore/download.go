@@ -52,7 +52,7 @@ func (d *download) Read(p []byte) (n int, err error) {
 		case d.ctx.Err() != nil:
 			return 0, context.Cause(d.ctx)
 		case try == attempts: // not io.ErrUnexpectedEOF, which would mean that the file is too short
-			return 0, errors.New("the download broke off again and again: " + err.Error())
+			return 0, errors.New("the download was interrupted too often: " + err.Error())
 		}
 	}
 	return 0, nil

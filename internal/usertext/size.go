@@ -15,7 +15,7 @@ var sizeUnits = map[string]int64{
 }
 
 // ErrSize says how a size is written.
-var ErrSize = errors.New(`a size is written like "256MiB", "1.5GiB" or "100MB", or is an integer of bytes`)
+var ErrSize = errors.New(`a size has to be like "256MiB", "1.5GiB" or "100MB", or an integer of bytes`)
 
 // ParseSize returns the bytes of a size such as 256MiB, 1.5 GB or 4096. A part of a byte is dropped. Units like M are
 // refused, because some programs take them for powers of 1000 and others for powers of 1024.

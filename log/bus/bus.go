@@ -192,7 +192,7 @@ type Doc struct {
 func DecodeDoc[T any](d Doc) (T, error) {
 	var v T
 	if err := json.Unmarshal(d.Value, &v); err != nil {
-		return v, fault.New(fault.Corrupt, "corrupt_record", "document %q: %w", d.Key, err)
+		return v, fault.New(fault.Corrupt, "corrupt_record", "stored metadata %q: %w", d.Key, err)
 	}
 	return v, nil
 }

@@ -97,7 +97,8 @@ type Cut struct {
 func (c Cut) WithBase(base Cut) (Cut, error) {
 	switch {
 	case base.Base < c.Base: // it is from a replica that is behind, or the source has just been deleted
-		return Cut{}, fault.New(fault.Unavailable, "not_ready", "base %d of the cut of a source has not arrived", c.Base)
+		return Cut{}, fault.New(fault.Unavailable, "not_ready",
+			"this node has not received the latest progress of the source yet (base %d)", c.Base)
 	case base.Base > c.Base:
 		return base, nil
 	}

@@ -65,7 +65,7 @@ func TestSchemaIsFollowedWithItsLaterTables(t *testing.T) {
 		}
 		s := other.becomes(source.Following, discoveryTime)
 		r.hasTopics("shop.new", "shop.order_lines", "shop.sold", "shop.taken")
-		for _, part := range []string{"no key: add a key;", `topic "shop.taken" exists already`,
+		for _, part := range []string{"no key: add a key;", `topic "shop.taken" already exists`,
 			`another table has the topic "shop.sold"`, `{"table":"public.order_lines","as":"NAME"}`} {
 			r.wantWarning(s, part)
 		}
@@ -92,7 +92,7 @@ func TestProblemsOfSchemas(t *testing.T) {
 			`"schemas":["public","sale"]`:                                    "/schemas/1 the database has no schema sale",
 			`"schemas":[]`:                                                   `/schemas "schemas" has to be an array of 1 to`,
 			`"schemas":["a",1,"a"]`:                                          "has to be a name\n/schemas/2 \"a\" is listed twice",
-			`"tables":["orders"],"except":["a"]`:                             `/except "except" leaves out tables of "schemas"`,
+			`"tables":["orders"],"except":["a"]`:                             `/except "except" needs "schemas"`,
 			`"tables":[{"table":"orders","insert_only":1}]`:                  "has to be true or false",
 			`"tables":[{"table":"orders","columns":["id"],"exclude":["a"]}]`: "but not both",
 		} {

@@ -47,7 +47,7 @@ func TestProblemsOfSpecs(t *testing.T) {
 			{head + `"tables":["nothing","keyless"]}`, "/tables/0 no such table", "/tables/1 no key add a key;", "the slot has no limit"},
 			{head + `"tables":["orders","public.orders"]}`, "/tables/1 table public.orders is listed twice", "the slot"},
 			{head + `"tables":["orders",{"table":"customers","as":"orders"}]}`, `/tables/1 table public.customers would get the topic "shop.orders"`, "the slot"},
-			{head + `"tables":[{"table":"orders","as":"taken"}]}`, `/tables/0 topic "shop.taken" exists already`, "the slot"},
+			{head + `"tables":[{"table":"orders","as":"taken"}]}`, `/tables/0 topic "shop.taken" already exists`, "the slot"},
 			{head + `"tables":[{"table":"orders","as":"` + strings.Repeat("a", 245) + `"}]}`, "/tables/0 the name of the topic", "the slot"},
 		} {
 			s, err := n.Parse([]byte(c[0]), "")

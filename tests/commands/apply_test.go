@@ -139,7 +139,7 @@ func TestRefusedDefinitions(t *testing.T) {
 		{"t.sql", "CREATE TABLE shop.orders (id int)", "the key of table", false},
 		{"queries/q.json", "{\n\"name\": \"q\",\n\"source\": {\"topic\": \"rwa\"}}", "DIR/queries/q.json:3: ", false},
 		{"queries/q.json", "{\n,}", "DIR/queries/q.json:2: ", false},
-		{"topics/raw.json", `{"partitions": 1}`, "can only get more", false},
+		{"topics/raw.json", `{"partitions": 1}`, "their number cannot be reduced", false},
 		{"topics/raw.json", `{"key_hash": "crc32"}`, "cannot be changed", false},
 		{"topics/raw.json", `{"ttl": 1}`, `unknown member "ttl"`, false},
 		{"topics/raw.json", `{"ttl_ms": 60000, "kafka": {"typo": "1"}}`, "it is not known", false},

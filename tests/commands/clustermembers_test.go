@@ -149,7 +149,7 @@ func TestRejoinByCommand(t *testing.T) {
 		}
 	}
 	for dir, want := range map[string]string{
-		"./c": "uses the data directory", "./other": `belongs to node "c", not to "b"`, "./lone": "belongs to a node that runs alone",
+		"./c": "uses the data directory", "./other": `belongs to node "c", not to "b"`, "./lone": "belongs to a standalone node",
 	} {
 		out := m.sh(t, strings.Replace(rejoin, "./b", dir, 1))
 		if !strings.Contains(out, "[exit 4]") || !strings.Contains(out, want) {

@@ -47,7 +47,7 @@ func TestTopicEvolves(t *testing.T) {
 		querytest.Append(t, b, 0, querytest.Avro(t, v2, eventV2, `{"t":2,"k":"b","v":2,"old":"y","extra":"z"}`), querytest.Avro(t, 0, eventV1, `{"t":3,"k":"c","v":3,"old":"z"}`))
 		rows = append(rows, `{"t":2,"k":"b","v":2,"old":"y"}`, `{"t":3,"k":"c","v":3,"old":"z"}`)
 		m.wantResults(rows...)
-		warning := `topic "in": the schema with the id 2 is read as it is written where it does not fit the schema in-value version 1: field "v" of Event: long cannot be read as int`
+		warning := `topic "in": the schema with the id 2 does not fit the schema in-value version 1, so the fields that differ are read as written: field "v" of Event: long cannot be read as int`
 		if s := m.status("q"); len(s.Warnings) != 1 || s.Warnings[0] != warning {
 			t.Errorf("warnings %q, want %q", s.Warnings, warning)
 		}
@@ -108,7 +108,7 @@ func TestNestedEvolution(t *testing.T) {
 		m.wantResults(`{"from":"JFK","seat":7}`, `{"from":"EWR","seat":"7A"}`)
 		m.stop()
 		m = startManager(t, b, "two", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
-		want := `topic "in": the schema with the id 2 is read as it is written where it does not fit the schema in-value version 1: field "seat" of Leg: string cannot be read as int`
+		want := `topic "in": the schema with the id 2 does not fit the schema in-value version 1, so the fields that differ are read as written: field "seat" of Leg: string cannot be read as int`
 		if s := m.status("q"); len(s.Warnings) != 1 || s.Warnings[0] != want {
 			t.Errorf("warnings after a restart of the process %q, want %q", s.Warnings, want)
 		}

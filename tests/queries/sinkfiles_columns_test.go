@@ -240,6 +240,6 @@ func TestFilesOfRelease04(t *testing.T) {
 		m.create(toFiles(`,"table":{"key":"id"}},"select":{"v":"v"}`, `,"every":"1s"`))
 		time.Sleep(time.Minute)
 		l.want(t, `q/q-0 {"_op":"upsert","_offset":0,"v":2}`)
-		m.wantSinkWarning("q", "lack a member that tells them apart")
+		m.wantSinkWarning("q", "have no field that identifies them")
 	})
 }

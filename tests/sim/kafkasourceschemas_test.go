@@ -37,7 +37,7 @@ func TestKafkaSourceTranslatesAvro(t *testing.T) {
 		s.expect(200, "GET /subjects/prod.t-value/versions", "", "[1,2]")
 		s.expect(201, "POST /queries", `{"name":"q","source":{"topic":"prod.t","start":"earliest"},"select":{"n":"n"}}`)
 		send("t", "", future+"\x06\x06")
-		s.awaitTopic("t", store.Following, "the ID 0: 1")
+		s.awaitTopic("t", store.Following, "ID 0, because their schema is unknown or unusable: 1")
 		s.awaitAnswer("/queries/q", `"dead_lettered":1`)
 
 		if registerSchema(s.registry, "later", avroOfLongs("n", "y"), "") != future {

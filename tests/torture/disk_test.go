@@ -167,9 +167,9 @@ func TestDiskWithoutRoom(t *testing.T) {
 	if exit := n.Await(t, "the disk is full"); exit <= 0 {
 		t.Errorf("exit %d", exit)
 	}
-	n.saysWhy(t, "no space left on device", dir+" has ", "free some room")
+	n.saysWhy(t, "no space left on device", dir+" has ", "free some space")
 	n = launch(t, dir)
-	if exit := n.Await(t, "the disk is full"); exit <= 0 || !strings.Contains(n.Logs.String(), "free some room") {
+	if exit := n.Await(t, "the disk is full"); exit <= 0 || !strings.Contains(n.Logs.String(), "free some space") {
 		t.Errorf("a start on the full disk: exit %d, the log:\n%s", exit, n.Logs)
 	}
 	if err := os.Remove(rest.Name()); err != nil {

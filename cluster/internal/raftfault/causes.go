@@ -23,4 +23,4 @@ func IsStale(err error) bool {
 	return errors.Is(err, ErrFrozen) || errors.Is(err, arrival.ErrAbandoned)
 }
 
-var ErrUnsteady = errors.New("the shards change their leaders, or a node does not answer")
+var ErrUnsteady = errors.New("the shards are changing leaders, or a node does not answer")

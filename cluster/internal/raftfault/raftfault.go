@@ -45,7 +45,7 @@ func Abandoned() error { return fault.New(fault.Unavailable, CodeNoQuorum, "%w",
 // UnknownOutcome returns the error for a write that was proposed but not confirmed. It may still be applied.
 func UnknownOutcome(cause error) error {
 	return fault.New(fault.Timeout, CodeUnknownOutcome,
-		"the write was proposed and not confirmed in time; it may still be applied: %w", plain(cause))
+		"the write was not confirmed in time; it may still be applied: %w", plain(cause))
 }
 
 // plain returns a cause without its kind and code, which would otherwise replace those of the error that wraps it. For

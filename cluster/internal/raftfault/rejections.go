@@ -36,7 +36,7 @@ func ProducerFenced(producer int64) error {
 
 // CommitFenced returns the error for an offset commit whose fence no longer holds.
 func CommitFenced() error {
-	return fault.New(fault.Conflict, "fenced", "a document that the commit depends on has changed")
+	return fault.New(fault.Conflict, "fenced", "another writer has changed data that the commit depends on")
 }
 
 // RefusedExpectation returns the error for a command that was refused because its partition has changed or is locked.

@@ -47,7 +47,8 @@ func unpackerOf(codec string) (unpacker, error) {
 	case string(Zstandard):
 		return unpackZstandard, nil
 	}
-	return nil, fmt.Errorf("the Avro container file is compressed with %q; null, deflate, snappy, zstandard and bzip2 are read", codec)
+	return nil, fmt.Errorf("the Avro container file is compressed with %q; the supported codecs are null, deflate, "+
+		"snappy, zstandard and bzip2", codec)
 }
 
 func streamed(open func(io.Reader) io.Reader) unpacker {

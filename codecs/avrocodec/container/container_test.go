@@ -190,18 +190,18 @@ func TestContainerRefuses(t *testing.T) {
 		return append(append(b, data...), make([]byte, syncBytes)...)
 	}
 	for want, file := range map[string][]byte{
-		"not an Avro container file":                                         []byte("Obj"),
-		"the head of the Avro container file: a number out of range":         append([]byte(Magic), bytes.Repeat([]byte{0xFF}, 11)...),
-		"the head of the Avro container file: its metadata is too large":     appendLong(appendLong([]byte(Magic), 1), 1<<40),
-		`the Avro container file is compressed with "xz"; null, deflate`:     appendHead(nil, "avro.schema", `"int"`, "avro.codec", "xz"),
-		"the schema of the Avro container file: an Avro schema without":      appendHead(nil),
-		"after record 0: a block of -1 records":                              block(-1, 1, "\x02"),
-		"after record 0: a block of 1099511627776 records":                   block(1<<40, 1, "\x02"),
-		"after record 0: a block of 1099511627776 bytes, more than 67108864": block(1, 1<<40, "\x02"),
-		"after record 1: 1 bytes of the block are left over":                 block(1, 2, "\x02\x02"),
-		"record 2 of the Avro container file: not valid Avro at offset 0":    block(2, 1, "\x02"),
-		"after record 0: a block of no records and 1 bytes":                  block(0, 1, "\x02"),
-		"after record 0: a block that does not end with the sync marker":     block(1, 0, "\x02"),
+		"not an Avro container file":                                                              []byte("Obj"),
+		"the header of the Avro container file: a number out of range":                            append([]byte(Magic), bytes.Repeat([]byte{0xFF}, 11)...),
+		"the header of the Avro container file: its metadata is too large":                        appendLong(appendLong([]byte(Magic), 1), 1<<40),
+		`the Avro container file is compressed with "xz"; the supported codecs are null, deflate`: appendHead(nil, "avro.schema", `"int"`, "avro.codec", "xz"),
+		"the schema of the Avro container file: the Avro schema is empty":                         appendHead(nil),
+		"after record 0: a block of -1 records":                                                   block(-1, 1, "\x02"),
+		"after record 0: a block of 1099511627776 records":                                        block(1<<40, 1, "\x02"),
+		"after record 0: a block of 1099511627776 bytes, more than 67108864":                      block(1, 1<<40, "\x02"),
+		"after record 1: 1 bytes of the block are left over":                                      block(1, 2, "\x02\x02"),
+		"record 2 of the Avro container file: not valid Avro at offset 0":                         block(2, 1, "\x02"),
+		"after record 0: a block of no records and 1 bytes":                                       block(0, 1, "\x02"),
+		"after record 0: a block that does not end with the sync marker":                          block(1, 0, "\x02"),
 	} {
 		if _, err := readContainer(file); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)

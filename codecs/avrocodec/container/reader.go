@@ -65,7 +65,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 		err = errors.New("cut short")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the head of the Avro container file: %w", err)
+		return nil, fmt.Errorf("the header of the Avro container file: %w", err)
 	}
 	if r.unpack, err = unpackerOf(meta["avro.codec"]); err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 	}
 	r.cutter = avrocodec.NewDecoder(r.schema, nil)
 	if _, err := io.ReadFull(r.in, r.sync[:]); err != nil {
-		return nil, errors.New("the head of the Avro container file is cut short")
+		return nil, errors.New("the header of the Avro container file is truncated")
 	}
 	return r, nil
 }

@@ -33,7 +33,7 @@ func (f *Fault) Unexpected(b []byte, at int, wanted string) int {
 	case at >= len(b):
 		return f.set(len(b), "the text ends where "+wanted+" is expected")
 	case bytes.HasPrefix(b[at:], []byte("NaN")), bytes.HasPrefix(b[at:], []byte("Infinity")):
-		return f.set(at, "NaN and infinities are no JSON; they are written null")
+		return f.set(at, "JSON has no NaN or Infinity; write null instead")
 	case b[at] > ' ' && b[at] < 0x7F:
 		return f.set(at, fmt.Sprintf("%q where %s is expected", b[at], wanted))
 	}

@@ -86,7 +86,7 @@ func skipParts(b []byte, i, depth int, f *Fault) int {
 		i = SkipSpace(b, i)
 		if closing == '}' {
 			if i >= len(b) || b[i] != '"' {
-				return f.Unexpected(b, i, "a member name in double quotes")
+				return f.Unexpected(b, i, "a field name in double quotes")
 			}
 			if i, _ = SkipString(b, i+1, f); i < 0 {
 				return -1
@@ -152,7 +152,7 @@ func Each(b []byte, i, depth int, f *Fault, value func(name []byte, from, at int
 		at := i
 		if closing == '}' {
 			if i >= len(b) || b[i] != '"' {
-				return f.Unexpected(b, i, "a member name in double quotes")
+				return f.Unexpected(b, i, "a field name in double quotes")
 			}
 			if name, at = String(b, i, f); at >= 0 {
 				at = SkipColon(b, at, f)

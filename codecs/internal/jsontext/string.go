@@ -150,7 +150,7 @@ func skipRunes(b []byte, i int, f *Fault) int {
 // pair.
 func skipEscape(b []byte, i int, f *Fault) int {
 	if i+1 >= len(b) {
-		return f.set(i, "an escape that is cut off")
+		return f.set(i, "an incomplete escape sequence")
 	}
 	switch b[i+1] {
 	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':

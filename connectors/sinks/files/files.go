@@ -70,18 +70,19 @@ func readFiles(r *spec.Reader, n *spec.Node) sink.Target {
 	d := &options{format: formatParquet, every: defaultEvery, maxBytes: defaultFileBytes}
 	var ok bool
 	if d.place, ok = r.Text(n.Member("files")); ok && !placeName.MatchString(d.place) {
-		r.Invalid(n.Member("files"), `"files" is the name of a place, like "lake" for a node with --files lake=s3://bucket`)
+		r.Invalid(n.Member("files"),
+			`"files" has to be the name of a place, like "lake" for a node with --files lake=s3://bucket`)
 	}
 	if m := n.Member("path"); m != nil {
 		text, ok := r.Text(m)
 		if d.path = strings.TrimSuffix(text, "/"); ok && (!folderPath.MatchString(d.path) || len(d.path) > maxPathBytes) {
-			r.Invalid(m, `"path" is a folder within the place, like "orders" or "shop/orders": at most %d of the characters `+
-				`A-Z a-z 0-9 . _ = - and /, with a letter or digit at the start of each name`, maxPathBytes)
+			r.Invalid(m, `"path" has to be a folder within the place, like "orders" or "shop/orders": at most %d of the `+
+				"characters A-Z a-z 0-9 . _ = - and /, with a letter or digit at the start of each name", maxPathBytes)
 		}
 	}
 	if m := n.Member("format"); m != nil {
 		if d.format, ok = r.Text(m); ok && d.format != formatParquet && d.format != formatNDJSON && d.format != formatCSV {
-			r.Invalid(m, `the "format" of files is "parquet", "ndjson" or "csv"`)
+			r.Invalid(m, `the "format" of files has to be "parquet", "ndjson" or "csv"`)
 		}
 	}
 	d.readLimits(r, n)
@@ -111,13 +112,13 @@ func (d *options) readLimits(r *spec.Reader, n *spec.Node) {
 			ms, err = spec.ParseDuration(m.Value.Str)
 		}
 		if err != nil || m.Kind != codecs.Int && m.Kind != codecs.String || ms < 1 || ms > maxEvery.Milliseconds() {
-			r.Invalid(m, `"every" is a duration like "30s" or "5m", from "1ms" to "24h"`)
+			r.Invalid(m, `"every" has to be a duration like "30s" or "5m", from "1ms" to "24h"`)
 		}
 		d.every = time.Duration(ms) * time.Millisecond
 	}
 	if m := n.Member("max_bytes"); m != nil {
 		if m.Kind != codecs.Int || m.Value.Int() < 1 || m.Value.Int() > maxFileBytes {
-			r.Invalid(m, `"max_bytes" is a number of bytes from 1 to %d`, maxFileBytes)
+			r.Invalid(m, `"max_bytes" has to be a number of bytes from 1 to %d`, maxFileBytes)
 		}
 		d.maxBytes = int(m.Value.Int())
 	}
@@ -129,7 +130,7 @@ func (d *options) readCompression(r *spec.Reader, n *spec.Node) {
 	}
 	name, ok := r.Text(n)
 	if ok && name != "zstd" && name != "gzip" && name != "none" && (name != "snappy" || d.format != formatParquet) {
-		r.Invalid(n, `"compression" is "zstd", "gzip" or "none", and for Parquet also "snappy"`)
+		r.Invalid(n, `"compression" has to be "zstd", "gzip" or "none", or "snappy" for Parquet`)
 	}
 	d.compression = name
 }
@@ -148,10 +149,10 @@ func (d *options) readColumns(r *spec.Reader, n *spec.Node) (members []*spec.Nod
 	case n == nil:
 		return nil
 	case n.Kind != codecs.Object:
-		r.Invalid(n, `"columns" has a type for fields of the output row, like {"price": "float"}`)
+		r.Invalid(n, `"columns" has to map output fields to types, like {"price": "float"}`)
 		return nil
 	case d.format == formatNDJSON:
-		r.Invalid(n, `"columns" goes with Parquet and CSV: NDJSON has the rows as they are`)
+		r.Invalid(n, `"columns" applies only to Parquet and CSV: NDJSON stores the rows unchanged`)
 		return nil
 	}
 	for _, m := range n.Children {
@@ -175,7 +176,7 @@ func (d *options) readPartitionBy(r *spec.Reader, n *spec.Node) (members []*spec
 		list = n.Children
 	}
 	if len(list) > maxPartitionBy {
-		r.Invalid(n, `"partition_by" has at most %d members`, maxPartitionBy)
+		r.Invalid(n, `"partition_by" can have at most %d fields`, maxPartitionBy)
 		return nil
 	}
 	for _, m := range list {
@@ -183,7 +184,7 @@ func (d *options) readPartitionBy(r *spec.Reader, n *spec.Node) (members []*spec
 		switch {
 		case !ok:
 		case !partitionName.MatchString(name):
-			r.Invalid(m, `"partition_by" takes members of the output row whose names have up to 40 letters, digits and _, `+
+			r.Invalid(m, `"partition_by" takes fields of the output row whose names have up to 40 letters, digits and _, `+
 				`and begin with a letter: give %q such a name in "select"`, name)
 		case slices.ContainsFunc(d.partitionBy, func(other string) bool { return strings.EqualFold(name, other) }):
 			r.Invalid(m, `"partition_by" has %q twice`, name)

@@ -27,9 +27,9 @@ func (d *options) Warnings(to *sink.Sink, doc bus.Doc) ([]string, error) {
 	}
 	list := []string{d.columnsWarning(to, &saved), d.nullWarning(to, saved.Null), othersWarning(to, &saved.filesRun)}
 	if saved.Keyless {
-		list = append(list, fmt.Sprintf(`the rows of sink %s change, but lack a member that tells them apart, so a reader `+
-			`cannot find the present ones: rebuild the query with another "path", and its `+
-			`files get the column %q`, to, output.KeyMember))
+		list = append(list, fmt.Sprintf("the rows of sink %s change, but have no field that identifies them, so a reader "+
+			`cannot find the current ones: rebuild the query with another "path", and its files get the column %q`,
+			to, output.KeyMember))
 	}
 	return slices.DeleteFunc(list, func(text string) bool { return text == "" }), err
 }
@@ -55,8 +55,8 @@ func (d *options) columnsWarning(to *sink.Sink, saved *progress) string {
 		declarations = append(declarations, quoted+": "+c.Declaration())
 	}
 	if m := saved.Misfits; m.Rows > 0 {
-		problems = append(problems, fmt.Sprintf(`has written %d of its rows with a value in the column "_rest", because it `+
-			`does not fit its own column or folder, the last for the member %s`, m.Rows, m.Member))
+		problems = append(problems, fmt.Sprintf(`has written %d of its rows with a value in the column "_rest", because `+
+			"it does not fit its own column or folder, most recently for the field %s", m.Rows, m.Member))
 	}
 	if late != nil {
 		problems = append(problems, fmt.Sprintf(`has columns for %s that its first files lack, so readers of the folder `+
@@ -72,7 +72,7 @@ func (d *options) columnsWarning(to *sink.Sink, saved *progress) string {
 	text := fmt.Sprintf("sink %s %s; to get the same columns with all values in every file, ", to,
 		strings.Join(problems, "; it "))
 	if declarations == nil {
-		return text + `give the member another name or value in "select"` + writeAgain
+		return text + `give the field another name or value in "select"` + writeAgain
 	}
 	text += `declare "columns": {` + strings.Join(declarations, ", ") + "} in the sink"
 	if d.columns != nil {
@@ -92,11 +92,11 @@ func (d *options) nullWarning(to *sink.Sink, n nullValues) string {
 	}
 	switch {
 	case n.Meant != "":
-		return text + fmt.Sprintf(`: they have no member %q; if you mean %q, write that in "partition_by"`, n.Member,
+		return text + fmt.Sprintf(`: they have no field %q; if you mean %q, write that in "partition_by"`, n.Member,
 			n.Meant) + writeAgain
 	case n.Deletion:
-		return text + fmt.Sprintf(`: they are deletions, which have only the members that tell rows apart; remove %q from `+
-			`"partition_by"`, n.Member) + writeAgain
+		return text + fmt.Sprintf(": they are deletions, which have only the fields that identify a row; remove %q "+
+			`from "partition_by"`, n.Member) + writeAgain
 	}
 	return text + fmt.Sprintf(`: they have no value for %q; give them one in "select", as with %[1]s ?? 'none'`,
 		n.Member) + writeAgain
@@ -123,8 +123,8 @@ func othersWarning(to *sink.Sink, saved *filesRun) string {
 		if to.Changes {
 			problem = "rows that no longer exist, or files with different columns"
 		}
-		text += fmt.Sprintf(": an earlier run of this query wrote it, so readers may find %s; delete or move the "+
-			"files %s-%s-* if the present run replaces them", problem, name.Query, name.Run)
+		text += fmt.Sprintf(": an earlier run of this query wrote it, so readers may find %s; delete or move the files "+
+			"%s-%s-* if the current run replaces them", problem, name.Query, name.Run)
 	default:
 		text += fmt.Sprintf(`: query %q wrote there too, and readers take the rows of both queries for one table; `+
 			`delete or move its files, or rebuild this query with another "path"`, name.Query)

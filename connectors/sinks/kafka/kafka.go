@@ -56,12 +56,12 @@ func isTransactional(s *sink.Sink) bool { return s.Options.(options).delivery ==
 func readTarget(r *spec.Reader, n *spec.Node) sink.Target {
 	connection, ok := r.Text(n.Member("kafka"))
 	if ok && (connection == "" || strings.ContainsAny(connection, ":@=")) {
-		r.Invalid(n.Member("kafka"), `"kafka" is the name of a connection in the node's --kafka, which has its address`)
+		r.Invalid(n.Member("kafka"), `"kafka" has to be the name of a connection in the node's --kafka, not an address`)
 		connection = "" // no message may quote an address, which may have a password
 	}
 	topic := r.TopicOf(n)
 	if topic == positionsTopic {
-		r.Invalid(n.Member("topic"), "the topic %q has the positions of sinks: write to another one", topic)
+		r.Invalid(n.Member("topic"), "the topic %q is reserved for the positions of sinks: write to another one", topic)
 	}
 	t := sink.Target{Kind: "kafka", Connection: connection, Format: codecs.FormatSpec{Topic: topic}, Refuses: true}
 	if connection != "" && topic != "" {
@@ -90,7 +90,8 @@ func readKey(r *spec.Reader, n *spec.Node, t *sink.Target) {
 	switch name, ok := r.Text(format); {
 	case !ok:
 	case name != codecs.FormatAvro && name != codecs.FormatProtobuf:
-		r.Invalid(format, `"key_format" is "avro" or "protobuf"; without it, text is written as it is, and other keys as JSON`)
+		r.Invalid(format,
+			`"key_format" has to be "avro" or "protobuf"; without it, text is written as it is, and other keys as JSON`)
 	case key == nil:
 		r.Invalid(format, `"key_format" needs a "key" with the fields of the key`)
 	default:
@@ -117,7 +118,7 @@ func readDelivery(r *spec.Reader, m *spec.Node, t *sink.Target) {
 		case text == atLeastOnce:
 			delivery, t.Manner = atLeastOnce, ", at least once"
 		case ok && text != exactlyOnce:
-			r.Invalid(m, `"delivery" is %q or %q`, exactlyOnce, atLeastOnce)
+			r.Invalid(m, `"delivery" has to be %q or %q`, exactlyOnce, atLeastOnce)
 		}
 	}
 	t.Options = options{delivery}

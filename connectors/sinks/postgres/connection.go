@@ -106,7 +106,7 @@ func (d *Databases) Config(name string) (*pgx.ConnConfig, bool) {
 // open returns the connections with a name. It does not connect.
 func (d *Databases) open(name string) (*pgxpool.Pool, error) {
 	if d == nil || d.configs[name] == nil {
-		return nil, fmt.Errorf("this node has no connection %q to Postgres: name it in --postgres", name)
+		return nil, fmt.Errorf("this node has no connection %q to Postgres: add it to --postgres", name)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -85,8 +85,8 @@ func (l *tableLayout) refusalOf(err error) (reason string, _ error) {
 		switch {
 		case !named:
 		case at < 0 && !l.open && c.Generated == "" && !l.writesDomain(e.DataTypeName):
-			return "", fmt.Errorf("%w; the rows have no member %q: give the column a default, or add the member to "+
-				`"select"`, err, c.Name)
+			return "", fmt.Errorf(`%w; the rows have no field %q: give the column a default, or add the field to "select"`,
+				err, c.Name)
 		case at >= 0 && l.members[at].isKey && l.nullKeys && l.shape.primaryKey(l.keyColumns()) != nil:
 			return fmt.Sprintf(`the key has null in the column %q: to store such rows, replace the primary key by a `+
 				`unique index, and drop "not null" from the column`, c.Name), nil

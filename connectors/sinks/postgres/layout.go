@@ -121,7 +121,7 @@ func (l *tableLayout) split(row *tableRow) {
 		case m == nil && len(l.members) >= maxMembers:
 			row.reason = fmt.Sprintf(`the table would have more than %d columns: name them in "select"`, maxMembers)
 		case hasNUL(value):
-			row.reason = fmt.Sprintf(`member %q has the character U+0000, which Postgres cannot store in text: remove it `+
+			row.reason = fmt.Sprintf("field %q has the character U+0000, which Postgres cannot store in text: remove it "+
 				`with replace() in "select"`, name)
 		case m == nil:
 			row.cells = append(row.cells, rowCell{l.member(string(name)), value})
@@ -228,7 +228,7 @@ func (l *tableLayout) encode(row *tableRow) {
 		var err error
 		text = append(append(append(text, `,"`...), m.field...), `":`...)
 		if text, err = m.column.appendValue(text, c.value); err != nil {
-			row.reason = fmt.Sprintf("member %q: %v", m.name, err)
+			row.reason = fmt.Sprintf("field %q: %v", m.name, err)
 			return
 		}
 		if l.defaults(m) {

@@ -142,8 +142,8 @@ func (t *tableWriter) migrationOf(shape *tableShape, sweeps bool) (changes []mig
 		var change migrationChange
 		change.converting = tableChange{statement: alter + c.conversionTo(to), further: []string{l.note(m, to)}}
 		if !c.chosen() {
-			return nil, fmt.Errorf(`member %q has changed from %s to %s, and its column has the type %s; unless "select" `+
-				`converts the member back, the sink needs this: %s`, name, t.Saved.Types[name], to, c.Type,
+			return nil, fmt.Errorf(`field %q has changed from %s to %s, and its column has the type %s; unless "select" `+
+				"converts the field back, the sink needs this: %s", name, t.Saved.Types[name], to, c.Type,
 				change.converting.statement)
 		}
 		if rewrites && !m.isKey {

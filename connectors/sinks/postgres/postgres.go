@@ -35,11 +35,11 @@ func readTable(r *spec.Reader, n *spec.Node) sink.Target {
 	connection, _ := r.Text(n.Member("postgres"))
 	d := options{connection: connection}
 	if at := n.Member("table"); at == nil {
-		r.Invalid(n, `member "table" is missing: the table that gets the rows`)
+		r.Invalid(n, `field "table" is missing: the name of the table to write to`)
 	} else if text, ok := r.Text(at); ok {
 		d.table = strings.Split(text, ".")
 		if len(d.table) > 2 || slices.Contains(d.table, "") || slices.Contains(d.table, positions) {
-			r.Invalid(at, `"table" is the name of a table, like "sales" or "shop.sales"`)
+			r.Invalid(at, `"table" has to be the name of a table, like "sales" or "shop.sales"`)
 		}
 	}
 	var format codecs.FormatSpec

@@ -247,7 +247,7 @@ func (c *tableChange) apply(ctx context.Context, tx *transaction, rows []*tableR
 func (c *tableChange) refuseMisfits(rows []*tableRow, failure string) {
 	for _, row := range rows {
 		if column := c.misfit.column; row.reason == "" && !fits(column.Type, row.cell(c.misfit)) {
-			row.reason = fmt.Sprintf("member %q does not fit the type %s, and this has failed: %s", c.misfit.name,
+			row.reason = fmt.Sprintf("field %q does not fit the type %s, and changing the column failed: %s", c.misfit.name,
 				column.Type, failure)
 		}
 	}

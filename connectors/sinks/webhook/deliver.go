@@ -64,7 +64,7 @@ func (r *Receivers) post(ctx context.Context, w *options, d delivery, p *sink.Pa
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(d.body))
 	if err != nil {
-		return "", fault.New(fault.Invalid, spec.CodeInvalid, "the address of the webhook cannot be read")
+		return "", fault.New(fault.Invalid, spec.CodeInvalid, "the URL of the webhook is not valid")
 	}
 	request.Header.Set(headerContentType, "application/json")
 	request.Header.Set(headerAgent, "leat")

@@ -90,7 +90,7 @@ func parseReceiver(text string) (one receiver, err error) {
 	if _, err := netip.ParseAddr(text); err != nil && strings.Contains(text, ":") {
 		host, one.port, err = net.SplitHostPort(text)
 		if port, bad := strconv.ParseUint(one.port, 10, 16); err != nil || bad != nil || port == 0 {
-			return one, fmt.Errorf("%q is no HOST:PORT", text)
+			return one, fmt.Errorf("%q is not HOST:PORT", text)
 		}
 	}
 	if addr, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
@@ -102,7 +102,7 @@ func parseReceiver(text string) (one receiver, err error) {
 	if one.name == "" || strings.ContainsFunc(one.name, func(r rune) bool {
 		return r != '-' && r != '.' && r != '_' && (r < '0' || r > '9') && (r < 'a' || r > 'z')
 	}) {
-		return one, fmt.Errorf("%q is no host, address or network, with or without a port", text)
+		return one, fmt.Errorf("%q is not a host, an address or a network, with or without a port", text)
 	}
 	return one, nil
 }
@@ -129,7 +129,7 @@ func (r *Receivers) named(host, port string) bool {
 func (r *Receivers) check(w *options, known func() bool) error {
 	u, err := url.Parse(w.URL)
 	if err != nil {
-		return errors.New("the address of the webhook cannot be read")
+		return errors.New("the URL of the webhook is not valid")
 	}
 	if port := portOf(u); !r.named(u.Hostname(), port) {
 		return errNotNamed(u.Hostname(), port)
@@ -138,7 +138,7 @@ func (r *Receivers) check(w *options, known func() bool) error {
 		return nil
 	}
 	if !slices.Contains(r.secrets, w.SecretEnv) && !known() {
-		return fmt.Errorf("\"secret_env\" may not use the environment variable %s of this node: name it in --webhook-env",
+		return fmt.Errorf(`"secret_env" may not use the environment variable %s of this node: add it to --webhook-env`,
 			w.SecretEnv)
 	}
 	_, err = r.secret(w.SecretEnv)
@@ -160,7 +160,7 @@ func (r *Receivers) secret(name string) (string, error) {
 }
 
 func errNotNamed(host, port string) error {
-	return fmt.Errorf("this node sends nothing to %s: name it in --webhook-allow", net.JoinHostPort(host, port))
+	return fmt.Errorf("this node does not allow webhooks to %s: add it to --webhook-allow", net.JoinHostPort(host, port))
 }
 
 func errNoSecret(name string) error {
@@ -199,7 +199,7 @@ func (r *Receivers) checkAddress(host, port string, a netip.Addr) error {
 	if public(a) || r.named(a.String(), port) || normalHost(host) == localhost && a.IsLoopback() {
 		return nil
 	}
-	return fmt.Errorf("%s is at %s, which is no public address: name that in --webhook-allow too", host, a)
+	return fmt.Errorf("%s resolves to %s, which is not a public address: add that address to --webhook-allow too", host, a)
 }
 
 // notPublic has the networks within the global unicast addresses that are not on the internet: those
@@ -226,7 +226,7 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 	last := via[len(via)-1]
 	switch {
 	case next.Method != http.MethodPost:
-		return errors.New("the receiver redirects without the rows: it has to answer 307 or 308")
+		return errors.New("the receiver's redirect would drop the rows: it has to redirect with 307 or 308")
 	case len(via) > maxRedirects:
 		return fmt.Errorf("the receiver redirects more than %d times", maxRedirects)
 	case last.URL.Scheme == "https" && next.URL.Scheme != "https":

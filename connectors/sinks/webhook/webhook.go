@@ -24,7 +24,7 @@ import (
 // Kind describes the sinks to webhooks.
 var Kind = sink.Kind{
 	Form:  `{"webhook": URL}`,
-	Alone: `a "webhook" gets whole rows as JSON: it has no %q beside it`,
+	Alone: `a "webhook" sink sends whole rows as JSON, so it cannot have %q`,
 	Members: []sink.Member{
 		{Name: "webhook", Doc: "the URL to `POST` to. The node has to [allow its host](../operations/security.md#webhooks)",
 			Value: `"${https://}"`},
@@ -82,12 +82,12 @@ func readWebhook(r *spec.Reader, n *spec.Node) sink.Target {
 		w.URL = text
 		if u, err := url.Parse(text); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
 			u.Fragment != "" || strings.ContainsFunc(u.Host, func(r rune) bool { return r > '~' }) {
-			r.Invalid(at, `"webhook" is an address like https://hooks.example.com/orders`)
+			r.Invalid(at, `"webhook" has to be a URL like https://hooks.example.com/orders`)
 		}
 	}
 	if m := n.Member("batch"); m != nil {
 		if m.Kind != codecs.Int || m.Value.Int() < 1 || m.Value.Int() > maxWebhookBatch {
-			r.Invalid(m, `"batch" is a number of rows from 1 to %d`, maxWebhookBatch)
+			r.Invalid(m, `"batch" has to be a number of rows from 1 to %d`, maxWebhookBatch)
 		} else {
 			w.Batch = int(m.Value.Int())
 		}
@@ -96,7 +96,7 @@ func readWebhook(r *spec.Reader, n *spec.Node) sink.Target {
 		if text, ok := r.Text(m); ok {
 			w.SecretEnv = text
 			if !variableName.MatchString(text) {
-				r.Invalid(m, `"secret_env" is the name of an environment variable, not the secret itself`)
+				r.Invalid(m, `"secret_env" has to be the name of an environment variable, not the secret itself`)
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func readHeaders(r *spec.Reader, n *spec.Node) map[string]string {
 		return nil
 	}
 	if n.Kind != codecs.Object || len(n.Children) > maxWebhookHeaders {
-		r.Invalid(n, `"headers" is an object with at most %d headers`, maxWebhookHeaders)
+		r.Invalid(n, `"headers" has to be an object with at most %d headers`, maxWebhookHeaders)
 		return nil
 	}
 	headers := map[string]string{}
@@ -124,7 +124,7 @@ func readHeaders(r *spec.Reader, n *spec.Node) map[string]string {
 		switch {
 		case !ok:
 		case !headerName.MatchString(m.Name):
-			r.Invalid(m, "%q is no name of a header", m.Name)
+			r.Invalid(m, "%q is not a valid header name", m.Name)
 		case reservedHeaders[name]:
 			r.Invalid(m, "the header %s is set by the sink", name)
 		case strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):

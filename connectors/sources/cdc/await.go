@@ -121,11 +121,11 @@ func (d *driver) present(ctx context.Context, e *source.Entry) (Point, error) {
 	now, err := d.db.Present(ctx, Source{Name: name, Token: e.Token, Connection: e.Spec.Connection}, p.Cut.Position)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return now, source.NotCurrent(name, "has got no answer from its database")
+		return now, source.NotCurrent(name, "has received no answer from its database")
 	case err != nil:
 		return now, source.NotCurrent(name, "cannot ask its database: %s", source.OneLine(err))
 	case now.Position < p.Cut.Position:
-		return now, source.NotCurrent(name, "has changes that its database has lost, as by a restore")
+		return now, source.NotCurrent(name, "is ahead of its database, which has lost changes, for example in a restore")
 	}
 	return now, nil
 }

@@ -213,7 +213,7 @@ func (d *driver) checkTopics(c *checked, old *entry) {
 			c.problem(i, "the name of the topic for table %s would have more than %d bytes: %s", t.Name, bus.MaxTopicName,
 				rename)
 		case exists && !topic.Owned:
-			c.problem(i, "topic %q exists already: delete it, or %s", t.Topic, rename)
+			c.problem(i, "topic %q already exists: delete it, or %s", t.Topic, rename)
 		}
 	}
 }

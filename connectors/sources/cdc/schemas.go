@@ -130,7 +130,7 @@ func (d *driver) admit(e, old *entry, found Discovery) (admitted []Found, proble
 		case holders[name] != "" && holders[name] != f.Name || e.Owns(name):
 			clash = fmt.Sprintf("another table has the topic %q", name)
 		case exists && !topic.Owned:
-			clash = fmt.Sprintf("topic %q exists already", name)
+			clash = fmt.Sprintf("topic %q already exists", name)
 		case len(e.Tables)+len(admitted) >= source.MaxTables:
 			beyond = append(beyond, f.Name)
 		default:

@@ -106,7 +106,7 @@ func (s *selection) ParseMember(p *source.Parser, m source.Member, pointer strin
 	case "except":
 		s.Except = p.Names(m, pointer, 0, maxExcept)
 		if !p.Has("schemas") {
-			p.Problem(pointer, `"except" leaves out tables of "schemas", which the spec does not have`)
+			p.Problem(pointer, `"except" needs "schemas": it lists the tables of these schemas to leave out`)
 		}
 	default:
 		if s.Options == nil {

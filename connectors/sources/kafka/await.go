@@ -105,7 +105,8 @@ func (d *driver) findGoals(ctx context.Context, e *source.Entry, mirrors []*mirr
 		return err
 	})
 	if err != nil {
-		return nil, source.NotCurrent(e.Spec.Name, "cannot ask Kafka for the ends of its topics: %s", source.OneLine(err))
+		return nil, source.NotCurrent(e.Spec.Name, "cannot ask Kafka for the end offsets of its topics: %s",
+			source.OneLine(err))
 	}
 	if err := d.grow(ctx, mirrors, now); err != nil {
 		return nil, source.NotCurrent(e.Spec.Name, "is incomplete: %v", err)

@@ -119,7 +119,7 @@ func (c *check) addMirror(spec topicSpec, before []*mirror) {
 	case len(m.local) > bus.MaxTopicName:
 		c.problem(m, "the name of the copy of %q would have more than %d bytes: %s", m.remote, bus.MaxTopicName, rename)
 	case exists && topic.Source() == "":
-		c.problem(m, "topic %q exists already: delete it, or %s", m.local, rename)
+		c.problem(m, "topic %q already exists: delete it, or %s", m.local, rename)
 	case exists && !present.Owns(m.local):
 		c.problem(m, "an earlier topic %q is still being deleted: try again in a few seconds", m.local)
 	default:
@@ -216,7 +216,7 @@ func (c *check) checkRegistry(ctx context.Context, connection *kafkaconn.Connect
 		for _, subject := range []string{m.local + keySuffix, m.local + valueSuffix} {
 			if _, err := c.cluster.Registry.At(subject, registry.Latest); err == nil && m.translates {
 				m.KeepsSubjects = true
-				c.warn(m, "subject %q exists already: the source adds its versions, and will not delete it", subject)
+				c.warn(m, "subject %q already exists: the source adds its versions, and will not delete it", subject)
 			}
 		}
 	}

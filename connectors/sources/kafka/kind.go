@@ -127,8 +127,8 @@ func (d *driver) Paused(ctx context.Context, e *source.Entry) string {
 }
 
 func pausedWarning(e *source.Entry) string {
-	return fmt.Sprintf("while source %q is paused, Kafka goes on deleting old records: resume it before unread ones "+
-		"expire", e.Spec.Name)
+	return fmt.Sprintf("while source %q is paused, Kafka keeps deleting old records: resume it before unread ones expire",
+		e.Spec.Name)
 }
 
 // Sweep forgets the schema IDs of removed topics, and deletes their positions.

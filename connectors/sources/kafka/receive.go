@@ -22,7 +22,7 @@ func (c *copier) receive(
 ) error {
 	switch {
 	case answer == nil: // a broker that throttles a client leaves out all partitions
-		c.fail(errors.New("the broker has left it out of an answer, as it does when a quota is exceeded"), p)
+		c.fail(errors.New("the broker omitted the partition from its response, as it does when a quota is exceeded"), p)
 		return nil
 	case answer.ErrorCode != 0:
 		p.outOfRange = answer.ErrorCode == kerr.OffsetOutOfRange.Code

@@ -162,7 +162,7 @@ func parseTopic(p *source.Parser, element json.RawMessage, pointer string) (t to
 func parseName(p *source.Parser, m source.Member, pointer string) string {
 	name := p.Text(m, pointer)
 	if name != source.TopicPart(name) {
-		p.Problem(pointer, "the name of a topic has only letters, digits, ., _ and -; patterns are not supported")
+		p.Problem(pointer, "a topic name can have only letters, digits, ., _ and -; patterns are not supported")
 		return ""
 	}
 	return name

@@ -129,7 +129,8 @@ func (d *driver) Describe(e *source.Entry, seen source.Observed, s *source.Statu
 			s.Warn("topic %s waits: %s", m.remote, t.Reason)
 		}
 		if measured.Zeroed > 0 && t.Reason == "" {
-			t.Reason = fmt.Sprintf("records with an unknown or unusable schema, which have the ID 0: %d", measured.Zeroed)
+			t.Reason = fmt.Sprintf("records stored with the schema ID 0, because their schema is unknown or unusable: %d",
+				measured.Zeroed)
 		}
 		if hasRegistry && m.spec.usesRegistry() && !m.translates {
 			s.Warn(`topic %s was added without a registry, so its schema IDs are not translated: remove it from the source `+

@@ -305,7 +305,7 @@ func (s *fixture) loseSlot() {
 	for len(s.measure().Warnings) == reminders {
 		s.sql("UPDATE orders SET total = total + 1; SELECT pg_switch_wal()")
 	}
-	s.wantWarning("soon give it up")
+	s.wantWarning("soon invalidate it")
 	if s.measure().LagBytes < 16<<20 {
 		s.Fatalf("the health is %+v", s.measure())
 	}

@@ -99,7 +99,7 @@ func TestBrokenLines(t *testing.T) {
 		rows int
 		want string
 	}{
-		{bytes.NewReader(whole[:len(whole)-9]), 10, "line 11: the gzip file is cut short"},
+		{bytes.NewReader(whole[:len(whole)-9]), 10, "line 11: the gzip file is truncated"},
 		{bytes.NewReader(whole[:4]), 0, "decompress: unexpected EOF"},
 		{io.MultiReader(strings.NewReader("a\nb\nc"), iotest.ErrReader(broken)), 2, "line 3: the disk is gone"},
 		{io.MultiReader(strings.NewReader("a\n"), bytes.NewReader(make([]byte, recordfile.MaxRecordBytes+2*bufferBytes))), 1, "line 2: it is over 67108864 bytes"},

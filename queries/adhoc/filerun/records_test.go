@@ -90,10 +90,10 @@ func TestRunOverContainers(t *testing.T) {
 		{"with a sink", spec("", grouped+`,"sink":{"topic":"out","format":"protobuf"}`), file, sums, ""},
 		{"as another schema", spec(`,"schema":`+readSchema, `"filter":"v > 4998.0","select":{"key":"key","v":"v","w":"w"}`), file, []string{`{"key":"k1","v":4999,"w":7}`}, ""},
 		{"a field that is not there", spec("", `"filter":"x > 1"`), file, nil, `no field "x" in the schema`},
-		{"another format", spec(`,"format":"protobuf"`, grouped), file, nil, `the format is "protobuf", and the schema of the file is one of "avro"`},
-		{"another format with a schema", spec(`,"schema":"syntax = \"proto3\"; message R { string k = 1; int64 v = 2; }"`, grouped), file, nil, `the file is one of "avro"`},
+		{"another format", spec(`,"format":"protobuf"`, grouped), file, nil, `the format is "protobuf", but the schema of the file is for the format "avro"`},
+		{"another format with a schema", spec(`,"schema":"syntax = \"proto3\"; message R { string k = 1; int64 v = 2; }"`, grouped), file, nil, `the file has the format "avro"`},
 		{"cut short", spec("", grouped), file[:len(file)-100], nil, "cut short"},
-		{"a broken head", spec("", grouped), file[:30], nil, `open the input of topic "in": the head of the Avro container file`},
+		{"a broken head", spec("", grouped), file[:30], nil, `open the input of topic "in": the header of the Avro container file`},
 	} {
 		got, err := fileRows(t, c.spec, c.file, false)
 		if c.err == "" && (err != nil || !slices.Equal(got, c.want)) || c.err != "" && (err == nil || !strings.Contains(err.Error(), c.err)) {
@@ -108,7 +108,7 @@ func TestRunWarns(t *testing.T) {
 	schema := strings.Replace(readSchema, `"double"`, `"boolean"`, 1)
 	for path, want := range map[string]string{
 		"key": "",
-		"v":   `topic "in": the schema of the file is read as it is written where it does not fit the schema of the spec: field "v" of R: int cannot be read as boolean`,
+		"v":   `topic "in": the schema of the file does not fit the schema of the spec, so the fields that differ are read as written: field "v" of R: int cannot be read as boolean`,
 	} {
 		var warned spec.Warnings
 		_, err := Run(t.Context(), Config{

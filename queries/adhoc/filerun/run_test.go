@@ -183,7 +183,7 @@ func TestRunBrokenFile(t *testing.T) {
 	_, err = runOver(t.Context(), plain, 1, Input{Open: func() (io.ReadCloser, error) {
 		return io.NopCloser(bytes.NewReader(whole[:len(whole)-8])), nil
 	}})
-	if err == nil || err.Error() != `read the input of topic "in": line 11: the gzip file is cut short` {
+	if err == nil || err.Error() != `read the input of topic "in": line 11: the gzip file is truncated` {
 		t.Errorf("a file that is cut off: %v", err)
 	}
 }

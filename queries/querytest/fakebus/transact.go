@@ -146,7 +146,7 @@ func (b *Bus) apply(t bus.Txn) (bus.TxnResult, error) {
 		return bus.TxnResult{}, fault.New(fault.Conflict, "fenced", "document %q has changed", f.Key)
 	}
 	if f := t.Follows; f != nil && !bytes.Equal(b.docs[docKey{t.Shard, f.Key}].Value, f.Value) {
-		return bus.TxnResult{}, fault.New(fault.Conflict, "fenced", "document %q has another value", f.Key)
+		return bus.TxnResult{}, fault.New(fault.Conflict, "fenced", "%q was changed by another writer", f.Key)
 	}
 	if t.Copy != nil {
 		copied, err := b.copied(t.Copy)

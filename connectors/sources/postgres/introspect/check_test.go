@@ -140,7 +140,7 @@ var publicationHazards = []hazard{
 	{name: "insert-only among others", app: "CREATE TABLE t (id int, v int); CREATE PUBLICATION pub FOR TABLE t",
 		named: true, insertOnly: true, want: []string{"!refuses to update"}},
 	// This is the last, because reset does not undo it.
-	{name: "right to emit marks", app: plain, want: []string{"the mark"}, until: 16,
+	{name: "right to emit marks", app: plain, want: []string{"the logical message"}, until: 16,
 		admin: "REVOKE ALL ON FUNCTION pg_logical_emit_message(bool, text, text) FROM PUBLIC"},
 }
 

@@ -51,7 +51,7 @@ func (c *class) fullIdentitySQL() string {
 func checkKeyless(p *problems, c *class) {
 	if lacking := c.withoutFullIdentity(); len(lacking) > 0 && !c.isInsertOnly() {
 		p.add(c.fullIdentitySQL(), "%s has no key, and its partition %s does not have the replica identity FULL, so its "+
-			"changes do not say which row they are about: the owner has to change the identity", c.Name, lacking[0].Name)
+			"changes do not identify their rows: the owner has to change the identity", c.Name, lacking[0].Name)
 	}
 }
 
@@ -68,8 +68,8 @@ func (s *snapshot) refuseKeyless(p *problems, c *class) {
 	case keySQL != "" && !s.allowsFullIdentity(c):
 		sql, remedy = keySQL, "add a primary key; a new column for that rewrites the table, and locks it meanwhile"
 	}
-	p.add(sql, `%s has no primary key, so its changes do not say which row they are about. If its rows are never `+
-		`updated or deleted, list it as {"table":%s,"insert_only":true}. Otherwise its owner has to %s`,
+	p.add(sql, "%s has no primary key, so its changes do not identify their rows. If its rows are never updated or "+
+		`deleted, list it as {"table":%s,"insert_only":true}. Otherwise its owner has to %s`,
 		c.Name, jsonText(c.Name), remedy)
 }
 

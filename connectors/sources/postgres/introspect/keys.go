@@ -77,7 +77,7 @@ func (s *snapshot) checkKey(p *problems, c *class) {
 	}
 	if c.Identity != byPrimaryKey && !c.logs(key.Columns) {
 		p.add(identitySQL(c, "DEFAULT"), "the replica identity of %s is NOTHING or an index that has been dropped, so "+
-			"its changes do not say which row they are about: its owner has to change the identity", c.Name)
+			"its changes do not identify their rows: its owner has to change the identity", c.Name)
 	}
 	if primary != nil && !(primary.has(key.Columns) && key.has(primary.Columns)) {
 		sql := ""

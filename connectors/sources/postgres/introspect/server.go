@@ -53,13 +53,13 @@ func checkServer(ctx context.Context, conn *pgconn.PgConn, r Request, p *problem
 			conn.ParameterStatus("server_version"), oldestVersion)
 	}
 	if s.Standby {
-		p.add("", "connection %q leads to a standby, and a source has to write marks to the WAL: give --postgres the "+
-			"address of the primary", r.Connection)
+		p.add("", "connection %q leads to a standby, and a source has to write logical messages to the WAL: give "+
+			"--postgres the address of the primary", r.Connection)
 	}
 	s.checkSettings(p)
 	if s.Forbidden != "" {
 		p.add(fmt.Sprintf("GRANT EXECUTE ON FUNCTION %s TO %s;", s.Forbidden, s.User),
-			"user %s may not write the mark that ends a copy: a superuser has to grant that", s.User)
+			"user %s may not write the logical message that ends a copy: a superuser has to grant that", s.User)
 	}
 	// A pooler makes up the process ID that it sends at the start. So do some proxies through which replication works.
 	s.checkReplication(tryReplication(ctx, r.Config), s.PID != conn.PID(), r, p)

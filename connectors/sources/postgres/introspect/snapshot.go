@@ -207,7 +207,7 @@ func queryJSON(ctx context.Context, conn *pgconn.PgConn, into any, sql string, a
 		return err
 	}
 	if len(results) != 2 || len(results[1].Rows) != 1 || len(results[1].Rows[0]) != 1 {
-		return errors.New("the server has not answered with one value")
+		return errors.New("the server did not return exactly one value")
 	}
 	return json.Unmarshal(results[1].Rows[0][0], into)
 }

@@ -54,7 +54,7 @@ func (d *Dialer) closeSpare(s *spare) {
 func (d *Dialer) Settings(connection string) (*pgconn.Config, error) {
 	given, ok := d.Lookup(connection)
 	if !ok {
-		return nil, pgerror.Advised(fmt.Errorf("this node has no connection %q to Postgres: name it in --postgres",
+		return nil, pgerror.Advised(fmt.Errorf("this node has no connection %q to Postgres: add it to --postgres",
 			connection))
 	}
 	config, session := &given.Config, pgtext.Settings()

@@ -209,7 +209,7 @@ func (s *Stream) Confirm(ctx context.Context, tick, timeout time.Duration, store
 		if n := s.socket.steps.Load(); n != steps || n%2 == 0 {
 			steps, heard = n, now
 		} else if now.Sub(heard) > timeout {
-			return fmt.Errorf("the server has sent nothing for %s, so the connection is taken to be lost", timeout)
+			return fmt.Errorf("the server has sent nothing for %s, so the connection is considered lost", timeout)
 		}
 		update := pglogrepl.StandbyStatusUpdate{WALWritePosition: sent, ReplyRequested: now.Sub(pinged) >= tick}
 		if at, ok := stored(); ok && s.confirming.Load() {

@@ -128,7 +128,7 @@ func (m Monitor) slotWarning(h source.Health, active bool, status, invalid strin
 	case invalid != "":
 		return fmt.Sprintf("Postgres has invalidated the slot %s (%s): "+repairedByRun, h.Slot, invalid)
 	case status == "unreserved" || h.LeftBytes != nil && *h.LeftBytes < h.RetainedBytes/3:
-		return fmt.Sprintf("the slot %s retains %s of WAL, and Postgres will soon give it up, after which all tables "+
+		return fmt.Sprintf("the slot %s retains %s of WAL, and Postgres will soon invalidate it, after which all tables "+
 			"have to be copied again: raise max_slot_wal_keep_size, or %s", h.Slot, usertext.Size(h.RetainedBytes), remedy)
 	case h.RetainedBytes >= m.WarnWALBytes:
 		return fmt.Sprintf("the slot %s retains %s of WAL on the disk of the database: %s", h.Slot,

@@ -76,7 +76,7 @@ func Release(ctx context.Context, c *pgsession.Control, name string) (Slot, erro
 		}
 		err = c.Exec(ctx, `SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = $1`, name)
 		if err == nil && time.Since(began) > c.Timeout {
-			err = errors.New("it does not end")
+			err = errors.New("it did not terminate")
 		}
 		if err != nil {
 			return s, pgerror.Advised(fmt.Errorf("process %s of Postgres uses the slot %s: %w; a superuser can end it with "+
