@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"leat/log/bus"
+	"leat/queries/manage/internal/dependencies"
 	"leat/queries/manage/internal/runner"
 	"leat/queries/node/supervisor"
 	"leat/queries/querytest"
+	"leat/queries/results/writers"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
 )
@@ -19,15 +21,17 @@ func TestHistoryForgetsDeletedQueries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)
 		node := supervisor.Node{Clock: querytest.BubbleClock{}, Logger: slog.New(slog.DiscardHandler)}
+		queries := catalogue.New(b, b, nil, nil, nil)
 		h := NewReader(Config{
-			Node: node, Topics: b, Docs: b, Catalogue: catalogue.New(b, b, nil, nil, nil), Checkpoints: &checkpoint.Cache{},
-			Runner: runner.New(runner.Config{Node: node}),
+			Node: node, Topics: b, Docs: b, Catalogue: queries, Checkpoints: &checkpoint.Cache{},
+			Runner: runner.New(runner.Config{Node: node}), Writers: writers.New(b, b, nil, queries, nil),
+			Dependencies: dependencies.New(queries),
 		})
 		background := supervisor.NewGroup(t.Context())
 		defer background.Close()
 		background.Go(h.RunHistory)
 		for _, want := range []int{1, 0} {
-			err := h.catalogue.Change(t.Context(), func(txn *bus.Txn, ids *catalogue.IDs) (bool, error) {
+			err := queries.Change(t.Context(), func(txn *bus.Txn, ids *catalogue.IDs) (bool, error) {
 				if want == 0 {
 					txn.Deletes = []string{catalogue.EntryPrefix + "q"}
 					return false, nil
