@@ -27,7 +27,6 @@ import (
 	"leat/queries/definitions"
 	"leat/queries/engine"
 	"leat/queries/manage"
-	"leat/queries/manage/status"
 	"leat/queries/node/supervisor"
 	"leat/queries/node/workload"
 	"leat/queries/plan"
@@ -81,9 +80,8 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 			GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second, SaveInterval: 4 * time.Second, SharedBacklog: 64,
 		},
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, SinkKinds: c.outside.SinkKinds(),
-		Crashes: e.crashes, HoldCopy: e.copies.Hold, Memory: e.memory,
-		DescribeCopy: func(id string) status.CopyStatus { return status.CopyStatus(e.copies.Figures(id)) },
-		Stores:       e.stores, HasReplica: own.Topics.HasReplica,
+		Crashes: e.crashes, HoldCopy: e.copies.Hold, Copies: e.copies, Memory: e.memory,
+		Stores: e.stores, HasReplica: own.Topics.HasReplica,
 		Moments:        e.node.Moments,
 		Settings:       own.Storage.Settings,
 		Confirm:        own.Documents.ConfirmOthers,

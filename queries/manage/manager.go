@@ -11,6 +11,7 @@ import (
 	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/engine/statecopy"
 	"leat/queries/manage/change"
 	"leat/queries/manage/internal/cleanup"
 	"leat/queries/manage/internal/dependencies"
@@ -84,8 +85,8 @@ type ManagerConfig struct {
 	// HoldCopy returns this node's on-disk copy of a query's keyed state, to which the job can spill; see
 	// engine.Config. If it is nil, all state has to fit in memory.
 	HoldCopy func(id string) engine.Copy
-	// DescribeCopy returns statistics of the copy that HoldCopy returns. It may be nil.
-	DescribeCopy func(id string) status.CopyStatus
+	// Copies has the statistics of the copies that HoldCopy returns. It may be nil.
+	Copies *statecopy.Copies
 	// Stores holds large views on the local disk. If it is nil, all views have to fit in memory.
 	Stores localstore.Folder
 	// Confirm waits until this node has applied all acknowledged writes of one shard. It is a narrower form of

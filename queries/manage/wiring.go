@@ -76,7 +76,7 @@ func (m *Manager) wireCalls(dryRun bool) {
 	m.Status = status.NewReader(status.Config{
 		Node: c.node(), Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Catalogue: m.catalogue,
 		Checkpoints: &m.moments.Checkpoints, Tables: m.Tables, Writers: m.writers, Runner: m.Runner, Mirrors: m.mirrors,
-		Health: c.Health, Dependencies: m.Dependencies, DescribeCopy: c.DescribeCopy, SourceProgress: c.SourceProgress,
+		Health: c.Health, Dependencies: m.Dependencies, Copies: c.Copies, SourceProgress: c.SourceProgress,
 	})
 	m.Logs = fetch.New(fetch.Config{
 		Topics: c.Topics, Docs: c.Docs, Catalogue: m.catalogue, Runner: m.Runner, Statuses: m.Status,

@@ -44,16 +44,9 @@ func Topics(id string) []string {
 	return []string{Results.Topic(id), Late.Topic(id), Dead.Topic(id), State.Topic(id)}
 }
 
-// Creator creates the topics of the logs. Errors are faults.
-type Creator interface {
-	Partition(topic string, p int32) (bus.Partition, error)
-	// CreateInternal creates a topic of one partition in a shard. It is idempotent.
-	CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error)
-}
-
 // Open creates the topic of a log if it cannot be used yet. The entry in the topic table is not sufficient, because the
 // creator may have stopped before the topic's shard had the partition.
-func Open(ctx context.Context, topics Creator, topic string, shard uint64) error {
+func Open(ctx context.Context, topics bus.Topics, topic string, shard uint64) error {
 	_, err := topics.Partition(topic, 0)
 	if fault.KindOf(err) == fault.NotFound {
 		_, err = topics.CreateInternal(ctx, topic, shard)

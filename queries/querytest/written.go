@@ -11,17 +11,11 @@ import (
 	"leat/queries/output"
 )
 
-// Logs has the logs of queries.
-type Logs interface {
-	output.Reader
-	Partition(topic string, p int32) (bus.Partition, error)
-}
-
 // Written has the rows in the logs of a query.
 type Written struct{ Results, Late, DeadLetters []json.RawMessage }
 
 // WrittenBy reads the logs of a query.
-func WrittenBy(logs Logs, id string) (w Written, err error) {
+func WrittenBy(logs bus.TopicReader, id string) (w Written, err error) {
 	var failed [3]error
 	w.Results, failed[0] = Collect(logs, output.Results.Topic(id))
 	w.Late, failed[1] = Collect(logs, output.Late.Topic(id))
@@ -30,7 +24,7 @@ func WrittenBy(logs Logs, id string) (w Written, err error) {
 }
 
 // Collect reads all rows of a log.
-func Collect(logs Logs, topic string) (rows []json.RawMessage, err error) {
+func Collect(logs bus.TopicReader, topic string) (rows []json.RawMessage, err error) {
 	p, err := logs.Partition(topic, 0)
 	if err != nil {
 		return nil, fmt.Errorf("look at %s: %w", topic, err)

@@ -32,7 +32,7 @@ type Config struct {
 	// RunShard is the shard of that log, which this node leads; 0 = Shard. The two differ only after a rebuild
 	// on another node.
 	RunShard     uint64
-	Logs         Logs
+	Logs         bus.Topics
 	Docs         bus.Documents
 	Spaces       Namespaces // needed for sinks that are namespaces
 	Patience     *Patience  // needed for sinks outside of the cluster; shared by the pumps of a sink
@@ -89,21 +89,6 @@ func (c *Config) Partition() (bus.Partition, error) {
 		return own, fmt.Errorf("look at %s: %w", c.LogTopic(), err)
 	}
 	return own, nil
-}
-
-// Logs are the logs to copy. Errors are faults.
-type Logs interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-	// Read is log.Partition.Read.
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	// Wait returns a channel that is closed when Next is above after.
-	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
-	// CreateInternal creates a topic of one partition in a shard. It is idempotent.
-	CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error)
-	// Barrier returns once everything acknowledged before the call is visible to local reads. It skips
-	// shards that are down, except for the given shard and those of the topics.
-	Barrier(ctx context.Context, shard uint64, topics ...string) error
 }
 
 // Namespaces are the key-value namespaces to write to. Errors are faults.

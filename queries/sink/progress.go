@@ -42,9 +42,9 @@ func (t *Target) ProgressShard(spaces Namespaces, query uint64) uint64 {
 }
 
 // LoadProgress reads the progress of a sink; found is false if it has not started. shard is the shard of the query.
-func LoadProgress(docs interface {
-	Doc(shard uint64, key string) (bus.Doc, error)
-}, spaces Namespaces, shard uint64, id string, s Sink) (p Progress, found bool, err error) {
+func LoadProgress(
+	docs bus.DocReader, spaces Namespaces, shard uint64, id string, s Sink,
+) (p Progress, found bool, err error) {
 	doc, err := docs.Doc(s.ProgressShard(spaces, shard), ProgressKey(id, s.Log))
 	if err != nil || doc.Version == 0 {
 		return p, false, err

@@ -14,6 +14,7 @@ import (
 	"leat/log"
 	"leat/queries/expr"
 	"leat/queries/node/workload"
+	"leat/queries/output"
 	"leat/queries/spec"
 )
 
@@ -116,7 +117,7 @@ type joinRow struct {
 }
 
 // Run reads both ranges and joins them.
-func (j *Join) Run(ctx context.Context, reader Reader, ranges [2]Range, limits Limits) (Joined, error) {
+func (j *Join) Run(ctx context.Context, reader output.Reader, ranges [2]Range, limits Limits) (Joined, error) {
 	out := Joined{Rows: []json.RawMessage{}, Once: j.once}
 	in := &joinInput{join: j, reader: reader, limits: limits, account: workload.NewAccount(ctx)}
 	for side, r := range ranges {

@@ -7,13 +7,14 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/node/workload"
+	"leat/queries/output"
 )
 
 // joinInput has the rows of both sides of a join. If they do not fit in memory, it keeps only their keys and times, and
 // reads the records of the result a second time.
 type joinInput struct {
 	join    *Join
-	reader  Reader
+	reader  output.Reader
 	limits  Limits
 	account *workload.Account
 

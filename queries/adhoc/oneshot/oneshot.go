@@ -28,13 +28,9 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/node/workload"
+	"leat/queries/output"
 	"leat/queries/spec"
 )
-
-// Reader reads records. Errors are faults.
-type Reader interface {
-	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-}
 
 // Source describes the records of one partition to read, and their format.
 type Source struct {
@@ -98,7 +94,7 @@ type scan struct {
 // returns the offset after the last record read, and how many were read. If the deadline of ctx
 // passes, the result covers what has been read by then.
 func (s *scan) run(
-	ctx context.Context, reader Reader, r Range, limit int, take func() (more bool, err error),
+	ctx context.Context, reader output.Reader, r Range, limit int, take func() (more bool, err error),
 ) (next log.Offset, consumed int, err error) {
 	limit = min(limit, s.source.Limit)
 	s.batch.StopAt(ctx.Done())

@@ -21,6 +21,7 @@ import (
 	"leat/operators/distinct"
 	"leat/queries/expr"
 	"leat/queries/node/workload"
+	"leat/queries/output"
 	"leat/queries/spec"
 )
 
@@ -225,7 +226,7 @@ func explainShortage(cause error) error {
 
 // Run reads the range and returns the result. It does not wait for records. If the deadline of
 // ctx passes, the range ends there.
-func (q *Query) Run(ctx context.Context, reader Reader, r Range, limits Limits) (_ QueryRows, err error) {
+func (q *Query) Run(ctx context.Context, reader output.Reader, r Range, limits Limits) (_ QueryRows, err error) {
 	defer headroom.Recover(&err, explainShortage)
 	a := &answer{
 		query: q, limits: limits,

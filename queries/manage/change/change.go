@@ -10,6 +10,7 @@ import (
 	"leat/queries/node/supervisor"
 	"leat/queries/plan"
 	"leat/queries/results/sweep"
+	"leat/queries/results/writers"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 	"leat/queries/source/mirrors"
@@ -31,7 +32,7 @@ type Config struct {
 	Catalogue    *catalogue.Catalogue
 	Tables       *sqlcatalog.Catalog
 	Dependencies *dependencies.Graph
-	Writers      plan.WriterCheck
+	Writers      *writers.Index
 	Statuses     *status.Reader
 	Runner       *runner.Runner
 }

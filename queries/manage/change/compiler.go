@@ -13,6 +13,7 @@ import (
 	"leat/queries/engine/monitor"
 	"leat/queries/manage/internal/runner"
 	"leat/queries/plan"
+	"leat/queries/results/writers"
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
@@ -32,7 +33,7 @@ type compiler struct {
 	kinds     sink.Kinds
 	runner    *runner.Runner
 	tables    *sqlcatalog.Catalog
-	writers   plan.WriterCheck
+	writers   *writers.Index
 	brokers   brokers
 	planned   plannedTables // simulated changes of source tables; nil outside a DryRun
 }

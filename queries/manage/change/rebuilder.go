@@ -20,8 +20,9 @@ import (
 )
 
 // rebuilder advances the rebuilds whose new versions run on this node; rebuild.go lists the phases. When a query has
-// been rebuilt or restarted, the rebuilder also starts a rebuild of each query that reads it. Only the goroutine of
-// runRebuilds uses a rebuilder, so this node never adapts a query to its tables and advances its rebuild concurrently.
+// been rebuilt or restarted, the rebuilder also starts a rebuild of each query that reads it. It also adapts queries to
+// schema changes of their source tables; see tablefollower.go. Only the goroutine of runRebuilds uses a rebuilder, so
+// this node never adapts a query and advances its rebuild concurrently.
 type rebuilder struct {
 	compiler    *compiler
 	statuses    *status.Reader

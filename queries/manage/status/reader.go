@@ -4,6 +4,7 @@ package status
 
 import (
 	"leat/log/bus"
+	"leat/queries/engine/statecopy"
 	"leat/queries/manage/internal/dependencies"
 	"leat/queries/manage/internal/runner"
 	"leat/queries/node/supervisor"
@@ -28,11 +29,9 @@ type Config struct {
 	Writers      *writers.Index
 	Dependencies *dependencies.Graph
 	Runner       *runner.Runner
-	Mirrors      *mirrors.Reader // nil if there are no Kafka sources
-	Health       Health          // nil if the node always serves all shards
-	// DescribeCopy describes this node's on-disk store of keyed state for the query version with the given ID. It may
-	// be nil.
-	DescribeCopy func(id string) CopyStatus
+	Mirrors      *mirrors.Reader   // nil if there are no Kafka sources
+	Health       Health            // nil if the node always serves all shards
+	Copies       *statecopy.Copies // the on-disk stores of keyed state on this node; may be nil
 	// SourceProgress returns the state and latest cut of the named source. If the function is nil, no query result is
 	// reported as stale.
 	SourceProgress func(name string) (source.Progress, error)

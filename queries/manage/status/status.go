@@ -271,8 +271,8 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 	}
 	s.ResultsBytes = sr.progress.logBytes(q, output.Results) + sr.progress.logBytes(q, output.View)
 	s.LateBytes, s.DeadBytes = sr.progress.logBytes(q, output.Late), sr.progress.logBytes(q, output.Dead)
-	if sr.config.DescribeCopy != nil {
-		s.StateCopy = sr.config.DescribeCopy(q.ID)
+	if sr.config.Copies != nil {
+		s.StateCopy = CopyStatus(sr.config.Copies.Figures(q.ID))
 	}
 	if err := sr.addVersions(&s, q, withAges); err != nil {
 		return s, err

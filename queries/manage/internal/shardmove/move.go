@@ -17,12 +17,12 @@ import (
 // logs there are fenced against writes. Documents that it writes after that point, such as checkpoints, are lost, and
 // the job in the new shard recomputes them.
 type Mover struct {
-	topics    output.Creator
+	topics    bus.Topics
 	catalogue *catalogue.Catalogue
 }
 
 // New returns a Mover.
-func New(topics output.Creator, queries *catalogue.Catalogue) Mover {
+func New(topics bus.Topics, queries *catalogue.Catalogue) Mover {
 	return Mover{topics: topics, catalogue: queries}
 }
 
