@@ -186,7 +186,7 @@ func TestMembersWithoutColumnsInCSV(t *testing.T) {
 		defer m.stop()
 		m.create(toFiles(`,"until":"end"}`, `,"format":"csv"`))
 		l.want(t, "q/q-0.csv "+`"a","b","_rest"`+"\r\n"+`"[1]",,`+"\r\n"+`,true,"{""A"":2}"`+"\r\n")
-		m.wantSinkWarning("q", `for the member "A"`)
+		m.wantSinkWarning("q", `for the field "A"`)
 	})
 }
 
