@@ -70,8 +70,8 @@ type fakeSpec struct {
 func (f *fakeQueries) parse(body []byte) (fakeSpec, error) {
 	var parsed fakeSpec
 	if err := json.Unmarshal(body, &parsed); err != nil || parsed.Name == "" {
-		problem := map[string]any{"pointer": "/name", "message": `member "name" is missing`, "line": 1, "column": 1}
-		return parsed, fault.New(fault.Invalid, "invalid_query", `member "name" is missing`).
+		problem := map[string]any{"pointer": "/name", "message": `field "name" is missing`, "line": 1, "column": 1}
+		return parsed, fault.New(fault.Invalid, "invalid_query", `field "name" is missing`).
 			With("pointer", "/name").With("problems", []any{problem})
 	}
 	f.mu.Lock()

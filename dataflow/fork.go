@@ -34,7 +34,7 @@ func (p *port) branch(to edge, b *Batch, rows []int32) error {
 	}
 	undo()
 	if len(rows) == 1 {
-		p.Dead(b, int(rows[0]), "the values that are computed for it take too much memory")
+		p.Dead(b, int(rows[0]), "the values computed for the row take too much memory")
 		return nil
 	}
 	if err := p.branch(to, b, rows[:len(rows)/2]); err != nil {

@@ -359,7 +359,7 @@ func (g *Graph) Restore(key, value []byte) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("the state log has an entry for node %d, which keeps no state", at)
+	return fmt.Errorf("the state log has a record for operator %d, which keeps no state", at)
 }
 
 // StateNumbers returns the numbers that the nodes with state have in the state log.
@@ -377,7 +377,7 @@ func (g *Graph) StateNumbers() (numbers []int) {
 func (g *Graph) NumberState(numbers []int) error {
 	own := g.StateNumbers()
 	if len(own) != len(numbers) {
-		return fmt.Errorf("the state is that of %d operators, not %d", len(numbers), len(own))
+		return fmt.Errorf("the saved state has %d operators, not %d", len(numbers), len(own))
 	}
 	for _, n := range g.nodes {
 		if n.isNumbered() {

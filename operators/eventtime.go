@@ -126,7 +126,7 @@ type Relay interface {
 // SetRelay makes the operator a copy.
 func (e *EventTime) SetRelay(r Relay) { e.relay = r }
 
-var errNoProgress = errors.New("the event times of the batch before are not known")
+var errNoProgress = errors.New("event time: missing times of the previous batch")
 
 // Mark is the last idle marker of a partition, MinTime for none.
 func (e *EventTime) Mark(source int) dataflow.Time { return e.marks[source] }
@@ -300,7 +300,7 @@ func noEventTime(v codecs.Value, err error) string {
 		return "event time is " + v.Kind.String()
 	case !errors.As(err, &no):
 	case no.NoZone:
-		return "event time " + err.Error() + `: "time_zone" of the source says which one is meant`
+		return `event time ` + err.Error() + `: set "time_zone" in the source`
 	default:
 		return "event time " + err.Error() + unitHint(no.Unit) + no.Remedy()
 	}

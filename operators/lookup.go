@@ -148,10 +148,10 @@ func AppendLookupKey(dst []byte, v codecs.Value) ([]byte, error) {
 		case f == 0:
 			return append(dst, '0'), nil // also for -0
 		case math.IsNaN(f) || math.IsInf(f, 0):
-			return dst, fmt.Errorf("the key to look up is %v", f)
+			return dst, fmt.Errorf("the lookup key cannot be %v", f)
 		}
 	case codecs.Bytes, codecs.Object, codecs.Array:
-		return dst, errors.New("the key to look up is " + v.Kind.String() + ": it has to be a string, a number or a bool")
+		return dst, errors.New("the lookup key must be a string, a number or a bool, not " + v.Kind.String())
 	}
 	return codecs.AppendJSON(dst, v.Canonical()), nil
 }

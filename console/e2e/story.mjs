@@ -144,7 +144,7 @@ check('the mended query shows its rows before it starts', async () => {
   const preview = page.locator('section', { has: page.getByRole('heading', { name: 'Preview' }) })
   await preview.getByRole('cell', { name: 'EWR' }).first().waitFor()
   // A preview takes 3 seconds at most, and says so where these are too few for the last 10,000 records.
-  assert.match(await preview.innerText(), /10,000 in = |Time was up before all records were read/)
+  assert.match(await preview.innerText(), /10,000 in = |The preview timed out before all records were read/)
   await press(page, button('Start'))
   await page.getByRole('heading', { name: 'by_schedule' }).waitFor()
 })

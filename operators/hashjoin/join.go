@@ -71,7 +71,7 @@ func (j *Join) Backlogged() bool {
 // StopAt makes the condition stop, see dataflow.Graph.StopAt.
 func (j *Join) StopAt(done <-chan struct{}) { j.out.StopAt(done) }
 
-var errRetraction = errors.New("a join of final rows has got a retraction")
+var errRetraction = errors.New("hash join: unexpected retraction")
 
 // Process implements dataflow.Operator.
 func (j *Join) Process(side int, b *dataflow.Batch, out dataflow.Emitter) error {

@@ -285,7 +285,7 @@ func (o *owner) listSession(x *fired, isTaken func(*timer) bool) {
 	}
 	switch {
 	case !g.exists || at.t < x.t:
-		o.err = fmt.Errorf("a timer of no group: %w", entry.ErrDamaged)
+		o.err = fmt.Errorf("timer without a group: %w", entry.ErrDamaged)
 	case at.t == x.t:
 		o.list(n, at.t, earlier)
 	case isTaken(at):

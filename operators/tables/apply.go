@@ -68,7 +68,7 @@ func (t *Table) keysOf(b *dataflow.Batch, rows []int32) iter.Seq[[]byte] {
 }
 
 const (
-	noKey = "the record deletes the row of its key, and it has none"
+	noKey = "the record is a deletion, but has no key"
 	// withdrawalEnd ends what a sink without a key writes for a row that is gone. Ordinary data may end so too.
 	withdrawalEnd = `"` + operators.WithdrawnMember + `":true}`
 )

@@ -269,7 +269,7 @@ func errPartial(ctx context.Context, s *step, err error, made []Change) error {
 // temporary returns the fault for an error of which isTemporary is true.
 func temporary(ctx context.Context, err error) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fault.New(fault.Timeout, "unknown_outcome", "the time for the definitions is over; sending them again continues")
+		return fault.New(fault.Timeout, "unknown_outcome", "applying the definitions timed out; send them again to continue")
 	}
 	if f := fault.As(err); f != nil {
 		return f

@@ -152,8 +152,8 @@ func (x *export) addQueries(ctx context.Context) error {
 				`with the fields that the query names, unless it has the option "message"`, q.Name, topic, messages[topic])
 		}
 		if writer := inferredWriter(v); writer != "" {
-			x.warn("query %q reads columns of query %q whose types are inferred from its results, so it can be created only "+
-				`where that has results; declare them in "tables" of a spec`, q.Name, writer)
+			x.warn(`query %q reads columns of query %q whose types are inferred from its results, so it can be created `+
+				`only after that query has results; declare them in "tables" of a spec`, q.Name, writer)
 		}
 	}
 	return err
@@ -197,7 +197,7 @@ func (x *export) addTopics(ctx context.Context) error {
 			continue
 		}
 		if q, err := x.queries.SQL.Query(ctx, t.Name); err == nil && q.WinsName(t) && !q.WritesOwnName() {
-			x.warn("topic %q is left out, because its name means the query that had it first", t.Name)
+			x.warn("topic %q is left out, because its name refers to an older query of the same name", t.Name)
 			continue
 		}
 		text, err := x.topicText(t.Name)
@@ -222,7 +222,8 @@ func (x *export) addSubjects(ctx context.Context) error {
 		}
 		x.add(subjectFolder, name, textOf(f))
 		if last := len(f.Versions); last > 0 && f.Versions[last-1].Version != last {
-			x.warn("versions of subject %q have been deleted, so another cluster gives the others new numbers", name)
+			x.warn("versions of subject %q have been deleted, so the remaining versions get new numbers in another cluster",
+				name)
 		}
 	}
 	return err

@@ -168,7 +168,7 @@ func (in *reader) checkDistinct() {
 	first := map[identity]*step{}
 	for _, s := range in.steps {
 		if other := first[s.identity()]; other != nil {
-			in.problems = append(in.problems, problemOf(s, fmt.Errorf("%q is defined in %s too, at line %d", s.name,
+			in.problems = append(in.problems, problemOf(s, fmt.Errorf("%q is also defined in %s, at line %d", s.name,
 				other.file.Path, other.file.line(other.at))))
 		}
 		first[s.identity()] = s
@@ -187,7 +187,7 @@ func decodeFile(f *File, into any) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Errorf("%q cannot be a JSON %s", cmp.Or(wrong.Field, "the file"), wrong.Value)
 	} else if err != nil {
-		return errors.New(strings.Replace(err.Error(), "json: unknown field", "unknown member", 1))
+		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (t *trial) warnOfMisfits(ctx context.Context, steps []*step) {
 			reason = t.site.trial.DryRun.QueryProblem(ctx, s.name)
 		}
 		if reason != "" {
-			t.warn(audience.Text(fmt.Sprintf("%s %q in %s no longer fits what it reads: %s", s.kind, s.name, s.file.Path,
+			t.warn(audience.Text(fmt.Sprintf("%s %q in %s no longer matches its input: %s", s.kind, s.name, s.file.Path,
 				reason)))
 		}
 	}

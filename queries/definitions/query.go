@@ -29,7 +29,7 @@ func (in *reader) readQuery(f *File) error {
 	_ = json.Unmarshal(plain, &named) // anything but an object has no name
 	name, _ := named.Name.(string)
 	if name == "" {
-		return errors.New(`a query is an object with a "name"`)
+		return errors.New(`a query must be an object with a "name"`)
 	}
 	mentions := wordsOf(string(plain))
 	if _, root := spec.NewReader(plain); root != nil {

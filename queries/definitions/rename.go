@@ -89,8 +89,8 @@ func (r *run) explainRenames(err error) error {
 	}
 	for _, n := range r.renames {
 		problems = append(problems, Problem{
-			Message: fmt.Sprintf("%q counts as the new name of query %q", n.to.Name, n.from.Name),
-			Hint:    "Rename it in a run of its own. If they are different queries, drop the old one first.",
+			Message: fmt.Sprintf("%q is treated as the new name of query %q", n.to.Name, n.from.Name),
+			Hint:    "Apply the rename separately. If they are different queries, drop the old one first.",
 		})
 	}
 	return refusal(problems)

@@ -53,7 +53,7 @@ func (in *reader) readSQL(f *File) error {
 		default:
 			refused := sqlstate.Errorf(sqlstate.FeatureNotSupported,
 				"a file of definitions can only create schemas, tables, views and materialized views").
-				WithHint(`Write each object as it is meant to be, and run other statements with %s.`, howto.RunSQL)
+				WithHint(`Write the CREATE statement of each object, and run other statements with %s.`, howto.RunSQL)
 			in.problems = append(in.problems, problemOf(&step{file: f, at: parsed.Offset}, refused))
 			continue
 		}
@@ -119,7 +119,7 @@ func (s *statement) apply(ctx context.Context, at *site) (result change.Redefine
 		_, err = at.topics.GrowTopic(ctx, s.topic, s.partitions)
 	case s.partitions > 0 && s.partitions < topic.Partitions:
 		result.Warnings = append(result.Warnings,
-			fmt.Sprintf("topic %q keeps its %d partitions, because it can only get more", s.topic, topic.Partitions))
+			fmt.Sprintf("topic %q keeps its %d partitions, because partitions cannot be removed", s.topic, topic.Partitions))
 	}
 	return result, err
 }

@@ -72,7 +72,7 @@ func (in *reader) readSubject(f *File) error {
 		return err
 	}
 	if len(s.Versions) == 0 {
-		return errors.New(`a subject has "versions", like [{"schemaType": "AVRO", "schema": "…"}]`)
+		return errors.New(`a subject needs "versions", like [{"schemaType": "AVRO", "schema": "…"}]`)
 	}
 	var mentions []string
 	for _, v := range s.Versions {
@@ -102,7 +102,7 @@ func (s *site) showSubject(ctx context.Context, name string) (text string, _ err
 // all are registered, so a run that was interrupted can continue.
 func (s *subjectSpec) apply(ctx context.Context, at *site) (result change.Redefined, _ error) {
 	if at.isMirrored(source.TopicOfSubject(s.Name)) && at.copiedSubjects()(s.Name) {
-		return result, fmt.Errorf("subject %q belongs to a source, so it has no file", s.Name)
+		return result, fmt.Errorf("subject %q belongs to a source, so a file cannot define it", s.Name)
 	}
 	present, err := at.subjectFile(ctx, s.Name)
 	level := s.Compatibility

@@ -65,13 +65,13 @@ func (in *reader) readTopic(f *File) error {
 	cleanups := []bus.Cleanup{"", bus.CleanupDelete, bus.CleanupCompact, bus.CleanupBoth, bus.CleanupNone}
 	switch most := in.config.MaxPartitions; {
 	case !bus.ValidTopic(t.Name):
-		return fmt.Errorf("%.140q is not a valid name of a topic", t.Name)
+		return fmt.Errorf("%.140q is not a valid topic name", t.Name)
 	case t.Partitions < 0 || t.Partitions > most:
-		return fmt.Errorf(`"partitions" is a number from 1 to %d`, most)
+		return fmt.Errorf(`"partitions" must be a number from 1 to %d`, most)
 	case t.KeyHash != "" && !knownHash:
-		return errors.New(`"key_hash" is "xxhash", "murmur2" or "crc32"`)
+		return errors.New(`"key_hash" must be "xxhash", "murmur2" or "crc32"`)
 	case !slices.Contains(cleanups, t.Cleanup):
-		return errors.New(`"cleanup" is "delete", "compact", "compact,delete" or "none"`)
+		return errors.New(`"cleanup" must be "delete", "compact", "compact,delete" or "none"`)
 	case min(*cmp.Or(t.TTLMs, new(int64)), *cmp.Or(t.MaxBytes, new(int64)), t.DeletionsMs) < 0:
 		return errors.New("a limit cannot be negative; 0 keeps records for ever")
 	}
@@ -137,11 +137,11 @@ func (t *topicSpec) apply(ctx context.Context, at *site) (result change.Redefine
 	case !exists:
 		return result, t.create(ctx, at)
 	case present.Source() != "" || present.Internal:
-		return result, fmt.Errorf("topic %q belongs to a source, so it has no file", t.Name)
+		return result, fmt.Errorf("topic %q belongs to a source, so a file cannot define it", t.Name)
 	case t.KeyHash != "" && t.KeyHash != present.KeyHash.String():
 		return result, fmt.Errorf("topic %q has the key hash %s, which cannot be changed", t.Name, present.KeyHash)
 	case t.Partitions != 0 && t.Partitions < present.Partitions:
-		return result, fmt.Errorf("topic %q has %d partitions, and can only get more", t.Name, present.Partitions)
+		return result, fmt.Errorf("topic %q has %d partitions, and their number cannot be reduced", t.Name, present.Partitions)
 	}
 	general, err := at.topics.Settings("*")
 	if err != nil {
@@ -192,7 +192,8 @@ func (t *trial) checkCapacity(ctx context.Context) error {
 }
 
 func growthWarning(topic string) string {
-	return fmt.Sprintf("topic %q gets more partitions, so new records of a key may go to another one than the earlier", topic)
+	return fmt.Sprintf("topic %q gets more partitions, so new records of a key may go to a different partition than "+
+		"its earlier records", topic)
 }
 
 // lossBy says how the next policy of a topic deletes records that the present one keeps, or returns "".

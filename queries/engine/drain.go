@@ -81,7 +81,7 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 			}
 		case !progress:
 			return fault.New(fault.Unprocessable, "row_failed",
-				"query %q cannot put out a row: the rows of one change take too much memory", d.flow.plan.Name)
+				"query %q cannot write a row: the rows of one change take too much memory", d.flow.plan.Name)
 		}
 		if err := d.safepoint.pause(ctx); err != nil {
 			return err

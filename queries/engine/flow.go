@@ -135,7 +135,7 @@ func (f *flow) refreshValues(ctx context.Context) error {
 	}
 	if f.values == nil {
 		return fault.New(fault.Unprocessable, spec.CodeUnsupported,
-			"there are no key-value namespaces here to look up in")
+			"lookups in key-value namespaces are not available here")
 	}
 	for i, namespace := range f.plan.Namespaces {
 		if slices.Contains(f.plan.Namespaces[:i], namespace) {

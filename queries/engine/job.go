@@ -326,7 +326,7 @@ func (j *Job) explainLoss(err error) error {
 		return gone
 	}
 	if f.Code == spec.CodeUnknownTopic {
-		return fault.New(fault.Unavailable, "not_ready", "a partition is in the table of topics and not open yet: %v",
+		return fault.New(fault.Unavailable, "not_ready", "a partition of the topic is not open yet: %v",
 			err)
 	}
 	return err

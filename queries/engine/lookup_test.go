@@ -151,8 +151,8 @@ func TestLookupDeadLetters(t *testing.T) {
 	}
 	querytest.WantRows(t, "reasons", reasons,
 		`the value of key \"BAD\" in namespace \"airports\": not valid JSON at offset 8: the text ends where a value is expected`,
-		`the key to look up is object: it has to be a string, a number or a bool`,
-		`the key to look up is array: it has to be a string, a number or a bool`,
+		`the lookup key must be a string, a number or a bool, not object`,
+		`the lookup key must be a string, a number or a bool, not array`,
 		`the value of key \"TWO\" in namespace \"airports\": not valid JSON at offset 1: ',' where the end is expected`)
 	got = lookupTrial(t, querytest.Bus(t, []string{`{"t":1,"o":1}`, `{"t":2,"o":"JFK"}`, `{"t":3,"o":"JFKx"}`}), airports(),
 		strings.Replace(lookupSource, `"key":"o"`, `"key":"o[0:3]"`, 1)+`},"select":{"t":"t"}}`, Options{})

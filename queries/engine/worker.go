@@ -331,7 +331,7 @@ func (w *worker) operate(o *epochoutput.Buffer, process func() error) error {
 	}
 	if errors.Is(err, dataflow.ErrFull) {
 		if w.flow.stateful && !errors.Is(err, dataflow.ErrManyRows) && !errors.Is(err, dataflow.ErrLargeBatch) {
-			return fault.New(fault.Internal, "internal", "an operator with state found no room for its output")
+			return fault.New(fault.Internal, "internal", "an operator with state has overflowed the output buffer")
 		}
 		o.Undo()
 		times.SetProgress(w.source, before)

@@ -60,11 +60,11 @@ func ParseAggregate(text string, names Scope) (a Aggregate, err error) {
 	fn := AggregateFunction(name)
 	if !ok || IsFunction(name) && (fn == nil || fn.Second == nil && len(args) > 1) {
 		if instead := splitFormula(text); instead != "" {
-			return a, &parseError{at: -1, message: "an aggregate is a single call, so " + instead}
+			return a, &parseError{at: -1, message: "an aggregate must be a single call, so " + instead}
 		}
 	}
 	if !ok {
-		message := `an aggregate is written like "count()" or "avg(dep_delay)"`
+		message := `an aggregate must be a call like "count()" or "avg(dep_delay)"`
 		if _, computed := root.(*ast.BinaryNode); computed {
 			message += `; compute with it in "select", like {"share": "late / flights"}`
 		}

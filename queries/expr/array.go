@@ -187,7 +187,7 @@ func (e *Expr) checkCount(args int) string {
 	case e.rest() == 1:
 		return err.Error()
 	case args == 1:
-		return fmt.Sprintf("%s() takes an expression for the elements too, like %[1]s(items, .price > 10)", name)
+		return fmt.Sprintf("%s() also needs an expression for the elements, like %[1]s(items, .price > 10)", name)
 	}
 	return fmt.Sprintf("%s() takes an array and an expression for its elements, like %[1]s(items, .price > 10)", name)
 }
@@ -239,7 +239,7 @@ func (w *walker) part(n *ast.MemberNode, args []ast.Node) *Expr {
 	case w.failure != nil:
 		return s
 	case index.op != opLiteral || index.value.Kind != codecs.Int:
-		return w.fail(n.Property, "a part of split() is taken by a literal index, from 0 or, backwards, from -1")
+		return w.fail(n.Property, "the index after split() must be an integer literal: 0 is the first part, and -1 the last")
 	case separator.kinds.Excludes(KindText):
 		return w.fail(args[1], "split() takes string, not %s", separator.kinds)
 	}
@@ -268,7 +268,7 @@ func (w *walker) element(n *ast.MemberNode, index ast.Node, below []codecs.Step)
 	case w.failure != nil:
 		return array
 	case i.op != opLiteral || i.value.Kind != codecs.Int:
-		return w.fail(index, "an element is taken by a literal index, from 0 or, backwards, from -1")
+		return w.fail(index, "an array index must be an integer literal: 0 is the first element, and -1 the last")
 	case array.kinds.Excludes(KindOther):
 		return w.fail(n, "[%v] takes an array, not %s", i, array.kinds)
 	}
@@ -288,7 +288,7 @@ func (e *Expr) isElement() bool { return e.op == opEach && e.call.Name == functi
 // aggregateHint explains where to use an aggregate function that was called like a function over an array.
 func aggregateHint(name string) string {
 	if slices.Contains(aggregateNames, name) {
-		return `; the aggregate goes into "aggregate"`
+		return `; put the aggregate in "aggregate"`
 	}
 	return ""
 }
@@ -509,7 +509,7 @@ func (e *Expr) notArray(kind codecs.Kind) error {
 	case !e.isElement():
 		return fmt.Errorf("%s() of %s%s", e.call.Name, kind, aggregateHint(e.call.Name))
 	case kind == codecs.String:
-		return fmt.Errorf("[%d] of string; s[%[1]d:] is its end", e.value.Int())
+		return fmt.Errorf("[%d] cannot index a string; s[%[1]d:] returns the text from that position", e.value.Int())
 	}
 	return fmt.Errorf("[%d] of %s", e.value.Int(), kind)
 }
@@ -550,7 +550,7 @@ func compileWithin(e *Expr) testFunc {
 // containsHint explains where to use in on a string.
 func containsHint(kinds Kinds) string {
 	if kinds&^KindNull == KindText {
-		return `; a part of a text is found with contains: s contains "a"`
+		return `; to search a text, write s contains "a"`
 	}
 	return ""
 }

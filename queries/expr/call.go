@@ -156,13 +156,13 @@ func (w *walker) null(n ast.Node, name string, args []ast.Node) *Expr {
 // functionHint returns the reason why a function is not available, or what to write instead.
 func functionHint(name string) string {
 	if slices.Contains(aggregateNames, name) {
-		return ` here: it is an aggregate and goes into "aggregate"`
+		return ` here: it is an aggregate and belongs in "aggregate"`
 	}
 	switch name {
 	case "getdate", "sysdate", "curdate", "today":
 		return `: a filter can compare now() with a time of the row, and append_time() is when a record was stored`
 	case "random", "rand", "uuid":
-		return ": results depend on the records alone"
+		return ": results must depend only on the records"
 	}
 	for _, word := range []string{name, strings.ToLower(name)} {
 		if instead := insteadOf(word); instead != "" {

@@ -129,7 +129,7 @@ func (f *Fields) field(path codecs.Path) (int, error) {
 const MaxFields = 1024
 
 // ErrTooManyFields is the error of a Scope whose expressions use more than MaxFields fields.
-var ErrTooManyFields = fmt.Errorf("a query of more than %d different fields", MaxFields)
+var ErrTooManyFields = fmt.Errorf("the query uses more than %d different fields", MaxFields)
 
 // metaName returns the function with which a header or an attribute of a record is read.
 func metaName(path codecs.Path) string {

@@ -29,30 +29,30 @@ func (s *rewriter) foreign(t token) string {
 	}
 	switch {
 	case t.text == "~", pair == "=~", pair == "!~":
-		return `a regular expression is tested with matches: x matches "^a"`
+		return `to match a regular expression, write x matches "^a"`
 	case pair == "=>", pair == "=<":
 		return pair + " is written " + next.text + "="
 	case t.text == "&", t.text == "|" && !s.peek(2).is("("):
 		return t.text + map[string]string{"&": " is written and", "|": " is written or"}[t.text]
 	case t.text == "*" && before.kind == tokenEnd && next.kind == tokenEnd:
-		return `* is no value; without "select" a row has all its fields, and "select": {"*": true, "b": "a"} adds one`
+		return `* is not a value; without "select" a row has all its fields, and "select": {"*": true, "b": "a"} adds one`
 	case pair == "::":
 		return ":: is not available in expressions; write string(x), int(x), float(x) or decimal(x)"
 	case t.text == "||" && s.joinsText():
 		return `|| is "or" here; text is joined with +`
 	case pair == "--" && before.endsOperand() && (s.peek(2).from > next.to || s.peek(2).kind == tokenWord &&
 		s.peek(3).kind == tokenWord && !s.peek(3).isOperator()):
-		return "-- begins no comment here; write /* … */"
+		return "-- does not begin a comment here; write /* … */"
 	case t.text == "{" && next.is("{"):
 		return "a path is written without {{ and }}"
 	case strings.ContainsAny(t.text, "“”„‘’‚«»"):
-		return t.text + ` is no quotation mark of expressions; write " or '`
+		return t.text + ` is not a valid quotation mark; write " or '`
 	case t.text == "." && !before.endsOperand() && !s.peek(-2).is(".", "?.") && next.kind == tokenWord &&
 		!s.isInCall(takesElements): // after a point, "in" is a name and not an operator
 		if s.isInCall(func(name string) bool { return name == "count" }) {
-			return "elements are counted like len(filter(list, .price > 10))"
+			return "to count elements, write len(filter(list, .price > 10))"
 		}
-		return "a path begins with a name and not with a point: write " + next.text
+		return "a path must begin with a name, not a dot: write " + next.text
 	case t.text == "[" && !before.endsOperand() && !s.peek(-2).is(".", "?.") && !before.is("in") &&
 		next.kind == tokenWord && s.peek(2).text == "]" && s.peek(3).is("=", "<>", "==", "!=", "<", "<=", ">", ">="):
 		return "the field is written " + next.text + ", without brackets"
@@ -91,14 +91,14 @@ func (s *rewriter) foreignWord(t token) string {
 	switch {
 	case before.is(".", "?."):
 	case t.text == "$" && next.text == "." && s.peek(2).kind == tokenWord:
-		return "a path begins with a name and not with $: write " + s.peek(2).text
+		return "a path must begin with a name, not $: write " + s.peek(2).text
 	case t.isOperator() && t.is("contains", "startswith", "endswith", "matches") && !before.endsOperand() &&
 		next.text == "(":
-		return fmt.Sprintf("%[1]s stands between its operands: a %[1]s b", t.text)
+		return fmt.Sprintf("%[1]s goes between its operands: a %[1]s b", t.text)
 	case t.is("starts", "ends") && before.endsOperand() && next.is("with"):
 		return fmt.Sprintf(`write %s %sWith "a"`, s.operand(), strings.ToLower(t.text))
 	case t.is("is") && before.endsOperand() && next.is("missing", "empty", "blank", "defined"):
-		return fmt.Sprintf(`is goes with null and not null only; write not has(%[1]s), or %[1]s == ""`, s.operand())
+		return fmt.Sprintf(`"is" works only with null and not null; write not has(%[1]s), or %[1]s == ""`, s.operand())
 	case comparisonWords[t.text] != "" && before.endsOperand() && (next.kind == tokenNumber || next.kind == tokenText):
 		return t.text + " is written " + comparisonWords[t.text]
 	case t.is("if") && !capitalized(t.text) && !before.endsOperand() && next.startsOperand():
@@ -106,7 +106,7 @@ func (s *rewriter) foreignWord(t token) string {
 	case t.is("interval") && next.kind == tokenText:
 		return `interval is not available in expressions; write duration("15m"), which is a number of milliseconds`
 	case t.is("select") && before.kind == tokenEnd && next.text == "*":
-		return `an expression is no SQL statement, but a condition or a value like amount > 10: a statement goes in "sql"`
+		return `expected a condition or a value like amount > 10, not a SQL statement: put statements in "sql"`
 	}
 	return ""
 }

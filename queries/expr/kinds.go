@@ -187,7 +187,7 @@ func (e *Expr) numberHint() string {
 	case e.kinds&^KindNull != KindText:
 		return ""
 	case e.isIntervalLiteral():
-		return `; duration() makes milliseconds of days and shorter units, as in n * duration("1d")`
+		return `; duration() converts days and shorter units to milliseconds, as in n * duration("1d")`
 	case e.op == opLiteral:
 		return functions.TextHint(e.value)
 	case e.asOperand().isInterval():
@@ -195,7 +195,8 @@ func (e *Expr) numberHint() string {
 	case e.op == opField && e.untyped && temporal.Is(e.of.Logical) && !temporal.HasDate(e.of.Logical):
 		return fmt.Sprintf("; %s is a text in release 0.4, and gets its type in a query that is created or rebuilt", e)
 	case e.op == opField:
-		return fmt.Sprintf("; epoch_ms(%s) makes milliseconds of a time, and decimal(%[1]s) a number of digits", e)
+		return fmt.Sprintf("; epoch_ms(%s) converts a time to milliseconds, and decimal(%[1]s) converts digits to a number",
+			e)
 	case e.op == opCall && e.call.Name == "rfc3339":
 		return fmt.Sprintf("; epoch_ms(%s) is the time in milliseconds", e.args[0])
 	case e.op == opCall && e.call.Name == "date":

@@ -188,7 +188,7 @@ func textTest(e *Expr, x valueFunc, test func(*dataflow.Batch, string) (bool, er
 func (e *Expr) notText(operand codecs.Value) error {
 	hint := ""
 	if e.op == opContains && operand.Kind == codecs.Array {
-		hint = "; an element is found with in: x in list"
+		hint = "; to search an array, write x in list"
 	}
 	return e.at(fmt.Errorf("%s of %s%s", symbols[e.op].text, operand.Kind, hint))
 }

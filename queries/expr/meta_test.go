@@ -26,8 +26,8 @@ func TestMetaText(t *testing.T) {
 	}
 	for text, reason := range map[string]string{
 		`header(trace)`: "literal string", `header("")`: "literal string", `header()`: "literal string",
-		`header("a").b`: "of a field", `header("a") + 1`: "string", `a.b("c")`: "methods",
-		`offset(1)`: "offset() takes no arguments, not 1", `offset().a`: "of a field",
+		`header("a").b`: "must begin with a field", `header("a") + 1`: "string", `a.b("c")`: "methods",
+		`offset(1)`: "offset() takes no arguments, not 1", `offset().a`: "must begin with a field",
 	} {
 		if _, err := Parse(text, &Fields{WithMeta: true}); err == nil || !strings.Contains(err.Error(), reason) {
 			t.Errorf("%s: %v", text, err)

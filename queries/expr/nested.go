@@ -26,7 +26,8 @@ func withPathHint(err error, s Scope, path codecs.Path) error {
 		case items == nil || steps[i].IsIndex:
 		case items.Leads(member):
 			return fmt.Errorf(`%w; map(%s, %s) has that field of each element, and "unnest": [{"path": %q, "as": "e"}] `+
-				`makes a row of each, with a further entry for each inner array`, err, FieldText(array), elementText(member), array)
+				`makes a row of each, with one more element for each inner array`,
+				err, FieldText(array), elementText(member), array)
 		case items.Leads(codecs.MemberPath("key")) && items.Leads(codecs.MemberPath("value")):
 			return fmt.Errorf(`%w; write find(%s, .key == %q).value`, err, FieldText(array), steps[i].Member)
 		}

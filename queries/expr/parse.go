@@ -78,10 +78,10 @@ func calledFunction(n ast.Node) (name string, args []ast.Node, ok bool) {
 
 func newWalker(text string, names Scope) (*walker, ast.Node, *parseError) {
 	if len(text) > maxBytes {
-		return nil, nil, &parseError{at: -1, message: fmt.Sprintf("an expression of more than %d bytes", maxBytes)}
+		return nil, nil, &parseError{at: -1, message: fmt.Sprintf("the expression has more than %d bytes", maxBytes)}
 	}
 	if strings.TrimSpace(text) == "" {
-		return nil, nil, &parseError{at: -1, message: "an empty expression"}
+		return nil, nil, &parseError{at: -1, message: "the expression is empty"}
 	}
 	written := text
 	text, origin, failure := rewrite(text)

@@ -334,11 +334,11 @@ func (s *rewriter) keyword(t token) bool {
 	case t.is("distinct") && before.is("(") && next.startsOperand() && !next.is("("):
 		s.fail(t, "distinct is not available in expressions; the aggregate is written count_distinct(x)")
 	case t.is("as") && between:
-		s.fail(t, `as is not available in expressions; the name of a value is that of its member: {"total": `+
-			`"sum(x)"}; another type is written int(x), float(x) or string(x)`)
+		s.fail(t, `as is not available in expressions; to name a value, write {"total": "sum(x)"}; to convert it, write `+
+			`int(x), float(x) or string(x)`)
 	case t.is("where", "having", "select", "filter") && !capitalized(t.text) && before.kind == tokenEnd &&
 		next.startsOperand() && !next.is("(", "[", "-"):
-		s.fail(t, "%s is left out: an expression is only what follows it", strings.ToLower(t.text))
+		s.fail(t, "an expression cannot begin with %s: remove that word", strings.ToLower(t.text))
 	default:
 		return false
 	}

@@ -14,7 +14,7 @@ const filteredAggregate = `write the aggregate as {"fn": "sum", "field": "x", "f
 // A pattern is a series of tokens, with | between alternatives. OPERAND stands for the end of an operand, and TEXT and
 // NUMBER for literals.
 var sqlForms = []struct{ pattern, name, instead string }{
-	{") over", "over", `for running totals, ranks and lag, the query has the member "over": {"per": "customer", "by": "at", ` +
+	{") over", "over", `for running totals, ranks and lag, use "over": {"per": "customer", "by": "at", ` +
 		`"values": {"total": "sum(x)"}}`},
 	{") ignore|respect nulls", "ignore nulls", "filter the rows first, as with x != null"},
 	{") filter ( where", "filter (where …)", filteredAggregate},
@@ -30,18 +30,18 @@ var sqlForms = []struct{ pattern, name, instead string }{
 	{"date|timestamp|timestamptz TEXT", "a type before a text", `write date("2026-03-05T09:30:00Z")`},
 	{"interval NUMBER", "interval", `write duration("15m"), which is a number of milliseconds`},
 	{"similar to", "similar to", `write x matches "^a"`},
-	{"- >", "->", "write a member as a.b, and an element as a[0]"},
+	{"- >", "->", "write a field as a.b, and an element as a[0]"},
 	{"array [ OPERAND ,", "array[…]", "write [1, 2]"},
 	{"=|==|<>|!=|<|<=|>|>= any|some|all ( OPERAND )", "a comparison with any or all",
 		"write x in list, or any(list, # > x)"},
 	{"OPERAND mod NUMBER", "mod", "write a % b"},
 	{"OPERAND div NUMBER", "div", "write int(a / b)"},
 	{"OPERAND collate TEXT", "collate", "to ignore case, compare lower(a) with lower(b)"},
-	{"group by", "group by", `the query has the member "group_by"`},
-	{"order by", "order by", `the member "top" keeps the first rows, and a view is sorted when it is read`},
-	{"OPERAND limit NUMBER", "limit", `the member "top" keeps the first rows`},
-	{"OPERAND from OPERAND", "from", `the query has the member "source"`},
-	{"OPERAND where|having", "a clause of SQL", `the query has the members "filter" and "having"`},
+	{"group by", "group by", `use "group_by"`},
+	{"order by", "order by", `"top" keeps the first rows, and a view is sorted when it is read`},
+	{"OPERAND limit NUMBER", "limit", `"top" keeps the first rows`},
+	{"OPERAND from OPERAND", "from", `use "source"`},
+	{"OPERAND where|having", "a clause of SQL", `use "filter" or "having"`},
 }
 
 // sqlInstead returns the error for a refused expression that has one of sqlForms, and otherwise nil.

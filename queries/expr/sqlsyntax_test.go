@@ -9,10 +9,10 @@ import (
 // TestSQLSyntaxHasAdvice: the error for a part of SQL says what to write instead.
 func TestSQLSyntaxHasAdvice(t *testing.T) {
 	for text, want := range map[string]string{
-		"sum(x) over (order by x)":                       `the query has the member "over"`,
-		"ROW_NUMBER() OVER (PARTITION BY k ORDER BY t)":  `the query has the member "over"`,
-		"x / sum(x) over ()":                             `the query has the member "over"`,
-		"lag(x) over w":                                  `the query has the member "over"`,
+		"sum(x) over (order by x)":                       `use "over"`,
+		"ROW_NUMBER() OVER (PARTITION BY k ORDER BY t)":  `use "over"`,
+		"x / sum(x) over ()":                             `use "over"`,
+		"lag(x) over w":                                  `use "over"`,
 		"count(*) filter (where x > 1)":                  `"filter": "y > 1"`,
 		"percentile_cont(0.5) within group (order by x)": "percentile(x, 95)",
 		"x in (select id from t)":                        `a stage in "with"`,

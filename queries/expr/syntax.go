@@ -34,11 +34,11 @@ func syntaxError(text string, at int, said string) *parseError {
 	case strings.HasPrefix(said, "bad number syntax"), strings.HasPrefix(said, "invalid") && t.kind == tokenNumber:
 		failure.message = notANumber(t.text)
 	case strings.HasPrefix(said, "invalid char escape"):
-		failure.message = "a \\ in a text is written \\\\, or the text stands between backquotes"
+		failure.message = `write a \ in a text as \\, or put the text between backquotes`
 	case strings.HasPrefix(said, "compilation failed"):
-		failure.message = fmt.Sprintf("an expression of more than %d parts", maxNodes)
+		failure.message = fmt.Sprintf("the expression has more than %d parts", maxNodes)
 	case strings.Contains(said, "cannot be mixed"):
-		failure.message = "?? needs parentheses beside other operators: (a ?? 0) + 1"
+		failure.message = "?? needs parentheses next to other operators: (a ?? 0) + 1"
 	default:
 		failure.message = said
 	}
@@ -49,12 +49,12 @@ func syntaxError(text string, at int, said string) *parseError {
 func (s *rewriter) openText() (at int, message string) {
 	for _, t := range s.tokens {
 		if t.kind == tokenText && t.text[0] != '`' && strings.Contains(t.text, "\n") {
-			return t.from, `the text goes on in another line; write \n for a new line, or the text between backquotes`
+			return t.from, `the text continues on another line; write \n for a line break, or put the text between backquotes`
 		}
 	}
 	at = s.unread()
 	if at == len(s.source)-1 {
-		return at, fmt.Sprintf("the text is not opened; write %c at its beginning too", s.source[at])
+		return at, fmt.Sprintf("the text has no opening quote; write %c at its beginning", s.source[at])
 	}
 	return at, fmt.Sprintf("the text is not closed; write %c at its end", s.source[at])
 }
@@ -80,17 +80,17 @@ func (s *rewriter) unexpected(t token) (at int, message string) {
 	case closes && open.text == "":
 		return t.from, fmt.Sprintf("%s has no %s before it", t.text, opening[t.text])
 	case t.is(",") && before.is(",", "(", "["), closes && before.is(","):
-		return t.from, "a value is missing beside the comma; write it, or remove the comma"
+		return t.from, "a value is missing next to the comma; write it, or remove the comma"
 	case closes && before.text == open.text:
 		return t.from, fmt.Sprintf("a value is missing between %s and %s", open.text, t.text)
 	case t.is(".", "?."), before.is(".", "?."):
-		return t.from, "a name is missing after the point"
+		return t.from, "a name is missing after the dot"
 	case before.is("if"):
 		return before.from, "if is not available; write condition ? a : b"
 	case before.is("-", "!", "not") && t.kind == tokenEnd:
 		return t.from, "a value is missing after " + before.text
 	case before.is("not") && t.startsOperand():
-		return before.from, "not stands before a condition: not (a > 5)"
+		return before.from, "not must come before a condition: not (a > 5)"
 	case before.joinsOperands() && !s.peek(-2).endsOperand() && !s.peek(-2).is("#"):
 		return before.from, "a value is missing before " + before.text
 	case before.joinsOperands() && (ends || t.joinsOperands()):
@@ -106,7 +106,7 @@ func (s *rewriter) unexpected(t token) (at int, message string) {
 	case t.is(",") && open.text == "":
 		return t.from, "a comma separates only arguments and the values of a list; join conditions with and"
 	case t.is("#"):
-		return t.from, "# begins no comment; write /* … */"
+		return t.from, "# does not begin a comment; write /* … */"
 	case before.kind == tokenText && before.to == t.from && t.kind == tokenWord && before.text[0] == '\'':
 		return t.from, "the text ends before " + t.text + "; a ' within a text is written twice"
 	case before.endsOperand() && t.startsOperand():
@@ -116,7 +116,7 @@ func (s *rewriter) unexpected(t token) (at int, message string) {
 	case t.kind == tokenNumber:
 		return t.from, notANumber(t.text)
 	}
-	return t.from, t.text + " cannot stand here"
+	return t.from, t.text + " is not allowed here"
 }
 
 var (

@@ -22,7 +22,7 @@ func TestTimeFunctions(t *testing.T) {
 		{`hour(t, "Asia/Tokyo")`, "19"}, {`date(t, "Pacific/Auckland")`, `"2013-01-01"`}, {`rfc3339(t, "America/New_York")`, `"2013-01-01T05:15:00.123-05:00"`}, {"quarter(t)", "1"}, {"week(t)", "1"},
 		{`date_trunc("day", t)`, "1356998400000"}, {`date_trunc("day", t, "America/New_York")`, "1357016400000"}, {`date_trunc("hour", t, "Asia/Kolkata")`, "1357032600000"},
 		{`date_trunc("week", t)`, "1356912000000"}, {`date_trunc("month", s)`, "1356998400000"}, {`date_trunc("YEAR", 1400000000000)`, "1388534400000"}, {`date_trunc("day", z)`, "nil"},
-		{`date_trunc(t, "day")`, `error: date_trunc() takes its unit first, one of second, minute, hour, day, week, month, quarter, year: date_trunc("day", t)`}, {`hour(t, s)`, `error: a time zone is a literal string, like "Europe/Berlin"`},
+		{`date_trunc(t, "day")`, `error: date_trunc() takes its unit first, one of second, minute, hour, day, week, month, quarter, year: date_trunc("day", t)`}, {`hour(t, s)`, `error: a time zone must be a literal string, like "Europe/Berlin"`},
 		{"hour(z)", "nil"}, {"hour(m)", "nil"}, {"year(far)", "275760"}, {"date(far)", `error: the year 275760 does not have four digits in "date(far)"`},
 		{"hour(far + 1)", `error: result out of range in "hour(far + 1)"`}, {"hour(-far - 1)", `error: result out of range in "hour(-far - 1)"`},
 		{"hour(half)", `error: 0.5 is not a whole number of milliseconds in "hour(half)"`}, {"hour(1e300)", "error: 1e+300 is out of range"},
@@ -39,7 +39,7 @@ func TestTimesWithoutZone(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := row{"day": codecs.StringValue("2024-03-31"), "at": codecs.StringValue("2024-03-31 23:30"), "utc": codecs.StringValue("2024-03-31T23:30Z")}
-	const lacks = `error: "2024-03-31 23:30" has no time zone, like Z or +01:00: "time_zone" of the source says which one is meant in "`
+	const lacks = `error: "2024-03-31 23:30" has no time zone, like Z or +01:00: set "time_zone" in the source in "`
 	for _, c := range [...]struct{ text, without, with string }{
 		{"date(day)", `"2024-03-31"`, `"2024-03-31"`},
 		{"weekday(day)", "7", "7"},

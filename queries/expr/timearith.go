@@ -200,7 +200,7 @@ func (e *Expr) bindDifference(a, b operand) *Expr {
 	e.warnOfZone(t, a, b)
 	e.apply = func(x, y codecs.Value) (codecs.Value, error) {
 		if x, y = t.Milliseconds(x), t.Milliseconds(y); x.Kind != codecs.Int || y.Kind != codecs.Int {
-			return x, errors.New("only finite times have a difference")
+			return x, errors.New("cannot subtract infinite times")
 		}
 		return codecs.IntValue(x.Int() - y.Int()), nil
 	}

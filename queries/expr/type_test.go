@@ -80,7 +80,7 @@ func TestDeepExpressions(t *testing.T) {
 		e.Type()
 		e.Value()
 	}
-	const reason = "an expression of more than 500 parts"
+	const reason = "the expression has more than 500 parts"
 	text := strings.Repeat("nullif(", 25) + "x" + strings.Repeat(", 1)", 25)
 	if _, err := Parse(text, &Fields{}); err == nil || !strings.HasPrefix(err.Error(), reason) {
 		t.Errorf("%s: %v, want %s", text, err, reason)

@@ -56,9 +56,9 @@ func (w *walker) walk(n ast.Node) *Expr {
 	case w.failure != nil:
 		return literal(codecs.NullValue())
 	case w.nodes > maxNodes:
-		return w.fail(n, "an expression of more than %d parts", maxNodes)
+		return w.fail(n, "the expression has more than %d parts", maxNodes)
 	case w.depth > maxDepth:
-		return w.fail(n, "an expression nested more than %d deep", maxDepth)
+		return w.fail(n, "the expression is nested more than %d deep", maxDepth)
 	}
 	switch n := n.(type) {
 	case *ast.NilNode:
@@ -182,7 +182,7 @@ func (w *walker) member(n *ast.MemberNode) *Expr {
 func (w *walker) field(n ast.Node, op opcode) *Expr {
 	steps, ok := w.steps(n, 0)
 	if !ok {
-		return w.fail(n, "members can be taken only of a field, by name or by an index from 0")
+		return w.fail(n, "a path must begin with a field, and continue with names or non-negative indexes")
 	}
 	e, err := newField(w.scope, op, codecs.NewPath(steps...))
 	return w.made(n, e, err)

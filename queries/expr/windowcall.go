@@ -45,7 +45,7 @@ func ParseWindowCall(text string, names Scope) (name string, args []*Expr, err e
 		case args[i].kinds.Excludes(KindNumber) || constant && v.Kind != codecs.Int:
 			w.fail(n, "%s() takes an integer here", name)
 		case constant && v.Int() < 1 && name != "lag" && name != "lead":
-			w.fail(n, "%s() takes a number from 1 here", name)
+			w.fail(n, "%s() takes a positive number here", name)
 		}
 	}
 	if w.failure != nil {

@@ -31,7 +31,7 @@ func TestBindFormats(t *testing.T) {
 		{``, `,"filter":"dealy > 15"`, "/filter", fault.Invalid, `no field "dealy" in the schema; did you mean "delay"?`},
 		{``, `,"filter":"legs[0].mile > 1"`, "/filter", fault.Invalid, `did you mean "miles"?`},
 		{``, `,"filter":"origin > 15"`, "/filter", fault.Invalid, "cannot compare string with int"},
-		{``, `,"filter":"delay"`, "/filter", fault.Invalid, "a filter is a condition, and this is int"},
+		{``, `,"filter":"delay"`, "/filter", fault.Invalid, "a filter must be a condition, not int"},
 		{``, `,"filter":[{"field":"orign","op":"eq","value":"JFK"}]`, "/filter/0", fault.Invalid, `did you mean "origin"?`},
 		{`,"event_time":"departure"`, ``, "/source/event_time", fault.Invalid, `no field "departure"`},
 		{`,"event_time":"late"`, ``, "/source/event_time", fault.Invalid, `"late" is bool`},
@@ -44,8 +44,8 @@ func TestBindFormats(t *testing.T) {
 		{`,"schema":{"type":"record","name":"R","fields":[{"name":"x","type":"long"}]}`, `,"filter":"delay > 15"`, "/filter", fault.Invalid, `no field "delay"`},
 		{`,"schema":"{\"type\":\"recrd\"}"`, ``, "/source/schema", fault.Invalid, `unknown type "recrd"; did you mean`},
 		{`,"schema":"flights-value:9"`, ``, "/source/schema", fault.Invalid, `there is no version 9 of the subject "flights-value"`},
-		{`,"format":"xml"`, ``, "/source/format", fault.Invalid, `"format" is "json", "avro", "protobuf", "csv" or "text"`},
-		{`,"format":"json","schema":"flights-value"`, ``, "/source/schema", fault.Invalid, `JSON has none`},
+		{`,"format":"xml"`, ``, "/source/format", fault.Invalid, `"format" must be "json", "avro", "protobuf", "csv" or "text"`},
+		{`,"format":"json","schema":"flights-value"`, ``, "/source/schema", fault.Invalid, `remove it for JSON`},
 		{`,"format":"protobuf"`, ``, "/source/format", fault.Invalid, `the format is "protobuf"`},
 	} {
 		spec := `{"name":"q","source":{"topic":"flights"` + c.source + "}" + c.rest + "}"

@@ -38,18 +38,18 @@ func TestSpecLimits(t *testing.T) {
 			func(n int) string {
 				return `,"window":{"tumbling":"1h"},"aggregate":{` + repeated(n, `"a%d":"count()"`) + "}"
 			},
-			`"aggregate" has more than 256 members`,
+			`"aggregate" has more than 256 fields`,
 		},
-		{1024, func(n int) string { return `,"select":{` + repeated(n, `"s%d":"x"`) + "}" }, `"select" has more than 1024 members`},
+		{1024, func(n int) string { return `,"select":{` + repeated(n, `"s%d":"x"`) + "}" }, `"select" has more than 1024 fields`},
 		{
 			1024,
 			func(n int) string {
 				return `,"filter":[` + repeated(1, `{"field":"x%d","op":"exists"}`) + `],"select":{` + repeated(n-1, `"s%[1]d":"f%[1]d"`) + "}"
 			},
-			"a query of more than 1024 different fields",
+			"the query uses more than 1024 different fields",
 		},
-		{1000, func(n int) string { return `,"filter":[` + repeated(n, `{"field":"x","op":"eq","value":%d}`) + "]" }, "more than 1000 conditions in one filter"},
-		{64, nested, "conditions nested more than 64 deep"},
+		{1000, func(n int) string { return `,"filter":[` + repeated(n, `{"field":"x","op":"eq","value":%d}`) + "]" }, "at most 1000 conditions"},
+		{64, nested, "conditions can be nested at most 64 deep"},
 		{10_000, func(n int) string { return `,"filter":[{"field":"x","op":"in","value":[` + repeated(n, "%d") + "]}]" }, `the list of "in" has more than 10000 values`},
 		{
 			1<<20 - len(`{"name":"q","source":{"topic":"flights"}}`),

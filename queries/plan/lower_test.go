@@ -87,7 +87,7 @@ func TestPropertiesOfRows(t *testing.T) {
 func TestJoinWithComputedKey(t *testing.T) {
 	t.Parallel()
 	got := problemsOfKey(t, `"join":{"on":[["a","a"]],"left":{"topic":"orders","table":{"key":"id + 1"}},"right":ORDERS}`)
-	if got != "in a join the key of a table is a path or key()" {
+	if got != "in a join, the key of a table must be a field path or key()" {
 		t.Errorf("problems %q", got)
 	}
 }

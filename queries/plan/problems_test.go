@@ -97,7 +97,7 @@ func TestProblemsFault(t *testing.T) {
 	}
 	const want = `{"column":20,"line":2,"pointer":"/source/topic","problems":[` +
 		`{"pointer":"/source/topic","message":"there is no topic \"no\"","line":2,"column":20},` +
-		`{"pointer":"/fliter","message":"unknown member \"fliter\", did you mean \"filter\"?","line":3,"column":2}]}`
+		`{"pointer":"/fliter","message":"unknown field \"fliter\", did you mean \"filter\"?","line":3,"column":2}]}`
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -22,10 +22,10 @@ func TestProblemsOfTables(t *testing.T) {
 		`"until":"end"`:                                           `/tables/t: there is no topic "t"`,
 		`"topic":"orders","filter":["c0 >"]`:                      `/tables/t/filter: `,
 		`"topic":"orders","start":{"offset":{"99":0}}`:            `/tables/t/start/offset/99: topic "orders" has no partition 99`,
-		`"topic":"orders","key":"c0","start":"latest"`:            `/tables/t/start: a table is read from its first record on`,
+		`"topic":"orders","key":"c0","start":"latest"`:            `/tables/t/start: a table must be read from its first record, or older`,
 		`"topic":"orders","key":"c0","max_ahead":"ignored"`:       ``,
 		`"topic":"orders","filter":"c0 > now()"`:                  `/tables/t/filter: the "filter" of a table cannot use now()`,
-		`"topic":"orders","key":[` + strings.Join(key, ",") + `]`: `/tables/t/key: "key" is a path, an expression or a list`,
+		`"topic":"orders","key":[` + strings.Join(key, ",") + `]`: `/tables/t/key: "key" must be a path, an expression or a list`,
 	} {
 		text := `{"name":"q","sql":"SELECT c0 FROM t","tables":{"t":{"columns":{` + strings.Join(columns, ",") + `},` +
 			options + `}}}`
@@ -46,9 +46,9 @@ func TestCheckTable(t *testing.T) {
 	t.Parallel()
 	for options, want := range map[string]string{
 		`{"start":"latest","idle_timeout":"1s"}`: ``,
-		`{"until":1}`:                            `"t" cannot be read: "until" is "end"`,
-		`{"until":1,"envelope":"other"}`:         `"t" cannot be read: "envelope" is "debezium"`,
-		`{"start":{"offset":{"0":1,"0":2}}}`:     `"t" cannot be read: member "0" is there twice`,
+		`{"until":1}`:                            `"t" cannot be read: "until" must be "end"`,
+		`{"until":1,"envelope":"other"}`:         `"t" cannot be read: "envelope" must be "debezium"`,
+		`{"start":{"offset":{"0":1,"0":2}}}`:     `"t" cannot be read: field "0" is given twice`,
 	} {
 		d := &sqltable.Definition{Name: "t", Kind: sqltable.Declared, Topic: "t"}
 		if err := json.Unmarshal([]byte(options), &d.Options); err != nil {

@@ -44,7 +44,7 @@ func TestInvalidStages(t *testing.T) {
 		{chainOf(65, stream, `{"source":{"query":"%s"}}`), "/with/s64", "65 stages, more than 64"},
 		{chainOf(12, stream, `{"source":[{"query":"%s"},{"query":"%s"}]}`), "/with/s9/source", "more than 256 times"},
 		{`"source":{"topic":["in","in"]}`, "/source/topic", "union"},
-		{`"with":{"a":{"source":{"topic":"in"},"sink":{"topic":"out"}}},"source":{"query":"a"}`, "/with/a/sink", "beside"},
+		{`"with":{"a":{"source":{"topic":"in"},"sink":{"topic":"out"}}},"source":{"query":"a"}`, "/with/a/sink", "top level"},
 		{`"with":{"a":` + stream + `},"source":{"query":"a","event_time":"t"}`, "/source/event_time", "reads the topic"},
 		{`"with":{"a":{"source":{"topic":"in"},"select":{"total":"x"}}},"source":{"query":"a"},"filter":"totl > 1"`,
 			"/filter", `rows of stage "a", which have total`},

@@ -69,14 +69,14 @@ func (b *builder) recordStatefulNodes(of step) {
 func (p *Plan) numberState(g *dataflow.Graph, nodes []statecompat.StatefulNode) error {
 	numbers, stored := g.StateNumbers(), p.stored
 	if stored != nil && len(stored) != len(nodes) {
-		return fmt.Errorf("the state is that of %d operators, and the plan has %d", len(stored), len(nodes))
+		return fmt.Errorf("the saved state has %d operators, but the plan has %d", len(stored), len(nodes))
 	}
 	for i := range nodes {
 		fits := func(other statecompat.StatefulNode) bool { return nodes[i].Accepts(other, p.StaticTypes) }
 		if at := slices.IndexFunc(stored, fits); at >= 0 {
 			numbers[i] = stored[at].Number
 		} else if stored != nil {
-			return fmt.Errorf("the state has no step like %q, with the columns %q", nodes[i].ID, nodes[i].Columns)
+			return fmt.Errorf("the saved state has no step like %q, with the columns %q", nodes[i].ID, nodes[i].Columns)
 		}
 		nodes[i].Number = numbers[i]
 	}
@@ -89,8 +89,8 @@ func (p *Plan) Misfit(cause error) error {
 	if p.Subject().IsSQL { // replacing the view with the same statement would not recompute it
 		inSQL = ", and so does dropping the view and creating it again"
 	}
-	return fault.New(fault.Conflict, "state_incompatible", `query %q cannot continue, because its stored state does not `+
-		`fit its plan (%w): %s computes the state again from the sources%s`, p.Name, cause,
+	return fault.New(fault.Conflict, "state_incompatible", `query %q cannot continue, because its stored state does `+
+		`not match its plan (%w): %s computes the state again from the sources%s`, p.Name, cause,
 		howto.RebuildQuery.For(p.Name), inSQL)
 }
 
@@ -133,9 +133,9 @@ func (p *Plan) checkSize() spec.Problems {
 	}
 	q := p.query
 	r := q.Reporter()
-	remedy := `make some stages a query of their own, and read that with {"query": NAME}`
+	remedy := `move some stages to a separate query, and read it with {"query": NAME}`
 	if p.Subject().IsSQL {
-		remedy = "make a part of the statement a materialized view of its own, and select from that"
+		remedy = "move a part of the statement to a separate materialized view, and select from it"
 	}
 	r.Invalid(cmp.Or(q.At.Member("with"), q.At), "the query has %d tables, joins and other steps with state, more than "+
 		"%d: %s", len(nodes), maxStateful, remedy)

@@ -46,7 +46,7 @@ func (p *Plan) MarkerWarning() string {
 	if p.last().rows.Changes != relation.Retract || rowformat.Column(p.Row, operators.WithdrawnMember) == nil {
 		return ""
 	}
-	return fmt.Sprintf(`the rows have a column %q, and a member of that name also marks deleted rows, so a reader of the `+
+	return fmt.Sprintf(`the rows have a column %q, and a field of that name also marks deleted rows, so a reader of the `+
 		`results may take a row for deleted; rename the column with %s, and run %s`,
 		operators.WithdrawnMember, advice.Select(rowformat.ColumnNames(p.Row), nil), howto.RebuildQuery.For(p.Name))
 }

@@ -70,7 +70,7 @@ func (n *Node) member(path codecs.Path) (t expr.Type, err error) {
 	name := steps[0].Member
 	switch t, err = n.field(path); {
 	case expr.MetaKinds(path) != 0:
-		err = fmt.Errorf(`%s belongs to a record, and the rows of stage %q have only the members of its "select": `+
+		err = fmt.Errorf(`%s belongs to a record, and the rows of stage %q have only the fields of its "select": `+
 			`give it a name there`, expr.PathText(path), stage.Name)
 	case !errors.Is(err, errNoFields):
 	case slices.Contains(n.Members, name):

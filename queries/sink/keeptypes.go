@@ -7,7 +7,7 @@ var KeepTypes = Member{
 	Name:      "keep_types",
 	Doc:       "`true`: the generated schema [has times, decimals, UUIDs and enums](#keeping-types)",
 	Value:     "true",
-	Elsewhere: `"keep_types" goes with "postgres", or with "topic" and the formats "avro" and "protobuf"`,
+	Elsewhere: `"keep_types" applies only to "postgres", and to "topic" with the formats "avro" and "protobuf"`,
 }
 
 // ReadKeepTypes reads KeepTypes, after ReadFormat.

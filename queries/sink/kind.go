@@ -57,7 +57,7 @@ func ReadKeys(r *spec.Reader, n *spec.Node, most int) (keys []spec.Field) {
 	list := []*spec.Node{m}
 	if m.Kind == codecs.Array && most > 1 {
 		if list = m.Children; len(list) == 0 || len(list) > most {
-			r.Invalid(m, `"key" is a path or a list of 1 to %d paths`, most)
+			r.Invalid(m, `"key" must be a path or a list of 1 to %d paths`, most)
 			return nil
 		}
 	}
@@ -82,7 +82,7 @@ func ReadFormat(r *spec.Reader, n *spec.Node, t *Target) {
 	if schema != nil {
 		t.Format.Schema = r.SchemaOf(schema)
 		if t.Format.Name == "" {
-			r.Invalid(schema, `"schema" goes with the formats "avro" and "protobuf"`)
+			r.Invalid(schema, `"schema" applies only to the formats "avro" and "protobuf"`)
 		}
 	}
 }

@@ -68,7 +68,7 @@ func (ks Kinds) Read(r *spec.Reader, n *spec.Node) (t Target, ok bool) {
 		names = append(names, m.Name)
 	}
 	last := len(forms) - 1
-	if !r.Object(n, `"sink" is `+strings.Join(forms[:last], ", ")+" or "+forms[last], names...) {
+	if !r.Object(n, `"sink" must be `+strings.Join(forms[:last], ", ")+` or `+forms[last], names...) {
 		return t, false
 	}
 	for _, m := range n.Children {
@@ -92,9 +92,9 @@ func (ks Kinds) refusal(k *Kind, name string) string {
 		case k.Alone != "":
 			return fmt.Sprintf(k.Alone, name)
 		case at == 0:
-			return fmt.Sprintf(`"sink" has a %q or a %q, not both`, name, k.Selector())
+			return fmt.Sprintf(`"sink" can have a %q or a %q, not both`, name, k.Selector())
 		}
-		return fmt.Sprintf("%q goes with %q", name, other.Selector())
+		return fmt.Sprintf("%q applies only to %q", name, other.Selector())
 	}
 	return "" // every member has a kind
 }

@@ -11,8 +11,8 @@ var Withdrawals = Member{
 	Doc: "`false` leaves out the rows that withdraw an earlier row; default `true`. " +
 		"See [alerts](alerts.md#send-only-the-rows-that-appear)",
 	Value: "false",
-	Elsewhere: `"withdrawals" goes with a "webhook", or with a "topic" without a "key": other sinks keep a copy of the ` +
-		`rows, from which withdrawn rows have to be deleted`,
+	Elsewhere: `"withdrawals" applies only to a "webhook", or to a "topic" without a "key": other sinks keep a copy of ` +
+		`the rows, from which withdrawn rows have to be deleted`,
 }
 
 // ReadWithdrawals reads the member Withdrawals. The keys of the target have to be read first.

@@ -216,8 +216,8 @@ func ChangedError(name string) error {
 }
 
 func errDeleting(name string) error {
-	return fault.New(fault.Conflict, "source_deleting", "source %q is being deleted, and its status says what that "+
-		"waits for: wait, or give up on its database with %s", name, howto.AbandonSource.For(name))
+	return fault.New(fault.Conflict, "source_deleting", "source %q is being deleted, and its status shows what the "+
+		"deletion is waiting for: wait, or skip the cleanup of its database with %s", name, howto.AbandonSource.For(name))
 }
 
 // ShardOf returns the shard of a source, which is that of its owned topics if it has any.

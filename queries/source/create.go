@@ -69,7 +69,7 @@ func (m *Manager) Create(ctx context.Context, s Spec) (Accepted, error) {
 		if old.Spec.same(&s) {
 			return nil
 		}
-		return fault.New(fault.Conflict, "source_exists", "source %q exists with another spec: change it with "+
+		return fault.New(fault.Conflict, "source_exists", "source %q already exists with a different spec: change it with "+
 			"%s, or choose another name", s.Name, howto.ReplaceSource.For(s.Name))
 	}, nil)
 }

@@ -59,7 +59,7 @@ func (p *Parser) Object(text []byte, pointer, what string) (members []Member, ok
 		m.Name, _ = token.(string)
 		_ = in.Decode(&m.Value)
 		if seen[m.Name] {
-			p.Problem(PointerTo(pointer, m.Name), "member %q is given twice", fault.Clip(m.Name, 80))
+			p.Problem(PointerTo(pointer, m.Name), "field %q is given twice", fault.Clip(m.Name, 80))
 			continue
 		}
 		seen[m.Name] = true
@@ -84,7 +84,7 @@ func (p *Parser) refuseAddress(m Member, pointer string) {
 func (p *Parser) Text(m Member, pointer string) (text string) {
 	switch {
 	case json.Unmarshal(m.Value, &text) != nil || text == "":
-		p.Problem(pointer, "%q has to be a string that is not empty", m.Name)
+		p.Problem(pointer, "%q has to be a non-empty string", m.Name)
 	case strings.Contains(text, "://") || strings.Contains(text, "password="):
 		p.refuseAddress(m, pointer)
 	case len(text) > maxText || strings.ContainsRune(text, 0):
@@ -161,7 +161,7 @@ func (p *Parser) parse(kinds []Kind) {
 
 // Unknown adds the problem of an unknown member.
 func (p *Parser) Unknown(name, pointer string, known []string) {
-	p.Problem(pointer, "unknown member %q%s", fault.Clip(name, 80), suggest.OneOf(name, known))
+	p.Problem(pointer, "unknown field %q%s", fault.Clip(name, 80), suggest.OneOf(name, known))
 }
 
 func (p *Parser) name(name string) {
@@ -170,7 +170,7 @@ func (p *Parser) name(name string) {
 	case !ValidName(name):
 		p.problems = append(p.problems, invalidName(name))
 	case p.spec.Name != "" && p.spec.Name != name:
-		p.Problem("/name", "the spec has the name %q, the address the name %q", name, p.spec.Name)
+		p.Problem("/name", "the name in the spec (%q) differs from the name in the URL (%q)", name, p.spec.Name)
 	default:
 		p.spec.Name = name
 	}

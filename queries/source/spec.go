@@ -82,7 +82,7 @@ func ValidName(name string) bool {
 
 func invalidName(name string) Problem {
 	return Problem{Pointer: "/name", Message: fmt.Sprintf(
-		"%q is not a valid name of a source: it has up to %d letters, digits, _ and -, and does not begin with -",
+		"%q is not a valid source name: it can have up to %d letters, digits, _ and -, and must not begin with -",
 		fault.Clip(name, 80), MaxName)}
 }
 

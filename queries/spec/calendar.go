@@ -50,7 +50,7 @@ func (p *parser) windowLength(n *Node, c *relation.Calendar) int64 {
 		return p.length(n)
 	}
 	if n.Parent.Member("time_zone") == nil {
-		p.Invalid(n, `%q needs a "time_zone" beside it, like "Europe/Berlin" or "UTC"`, n.Value.Str)
+		p.Invalid(n, `%q needs a "time_zone" in the same object, like "Europe/Berlin" or "UTC"`, n.Value.Str)
 		return 0
 	}
 	count, _ := strconv.ParseInt(parts[1], 10, 64) // cannot fail: up to four digits

@@ -91,7 +91,7 @@ func (q *Query) ChangeStreamWarning() string {
 	case meant:
 		return ""
 	case q.Sources[0].changeStream() == nil: // the right side of a join cannot have "table": false
-		return advice + `; a query that means the changes can choose among them by header("op")`
+		return advice + `; if you want the changes, filter them by header("op")`
 	}
-	return advice + `; "table": false says that the changes are meant`
+	return advice + `; if you want the changes, write "table": false`
 }

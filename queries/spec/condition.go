@@ -19,7 +19,7 @@ func (f *Filter) Parse(r *Reporter, names expr.Scope, what string) *expr.Expr {
 		e = conditions{r, names, f.Expr == ""}.combine(expr.All, f.Conditions)
 	}
 	if e != nil && e.Kinds().Excludes(expr.KindBool) {
-		r.Invalid(f.At, "%s is a condition, and this is %s", what, e.Kinds())
+		r.Invalid(f.At, "%s must be a condition, not %s", what, e.Kinds())
 	}
 	return e
 }
@@ -60,7 +60,7 @@ func (c conditions) one(written *Condition) *expr.Expr {
 			return nil
 		}
 		if e, err = expr.Parse(written.Expr, c.names); err == nil && e.Kinds().Excludes(expr.KindBool) {
-			c.Invalid(written.At, "a condition is true or false, and this is %s", e.Kinds())
+			c.Invalid(written.At, "a condition must be true or false, not %s", e.Kinds())
 			return nil
 		}
 	case "and":

@@ -7,12 +7,12 @@ const maxWithinMs = 10_000 * 365 * msPerDay
 
 // Distinct reads {"by", "within"}, nil if n is.
 func (p *Reader) Distinct(n *Node) *Distinct {
-	const form = `"distinct" is an object like {"by": ["id"], "within": "1h"}`
+	const form = `"distinct" must be an object like {"by": ["id"], "within": "1h"}`
 	if n == nil || !p.Object(n, form, "by", "within") {
 		return nil
 	}
 	if n.Member("by") == nil || n.Member("within") == nil {
-		p.Invalid(n, `%s: "by" are the fields that identify a row, and "within" is for how long repetitions are dropped`,
+		p.Invalid(n, `%s: "by" lists the fields that identify a row, and "within" is how long duplicates are dropped`,
 			form)
 	}
 	d := &Distinct{}
@@ -23,7 +23,7 @@ func (p *Reader) Distinct(n *Node) *Distinct {
 // ByWithin reads the members "by" and "within" of a step that compares a row with earlier ones of the same key.
 func (p *Reader) ByWithin(n *Node) (by []Field, withinMs int64) {
 	within := n.Member("within")
-	const bounds = `"within" is from 1ms to 10,000 years`
+	const bounds = `"within" must be from 1ms to 10,000 years`
 	if withinMs = p.positive(within, bounds); withinMs > maxWithinMs {
 		p.Invalid(within, bounds)
 	}
@@ -33,7 +33,7 @@ func (p *Reader) ByWithin(n *Node) (by []Field, withinMs int64) {
 	case m.Kind == codecs.String:
 		list = []*Node{m}
 	case m.Kind != codecs.Array || len(m.Children) == 0 || len(m.Children) > MaxGroupBy:
-		p.Invalid(m, `"by" of %q is a list of 1 to %d fields, like ["id"]`, n.Name, MaxGroupBy)
+		p.Invalid(m, `"by" of %q must be a list of 1 to %d fields, like ["id"]`, n.Name, MaxGroupBy)
 	default:
 		list = m.Children
 	}

@@ -200,7 +200,7 @@ func (r *treeReader) children(n *Node) {
 		}
 		r.value(child)
 		if n.Kind == codecs.Object && names[child.Name] {
-			r.report.AddName(child, fault.Invalid, CodeInvalid, "member %q is there twice", child.Name)
+			r.report.AddName(child, fault.Invalid, CodeInvalid, "field %q is given twice", child.Name)
 			continue
 		}
 		names[child.Name] = true

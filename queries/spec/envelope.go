@@ -14,10 +14,10 @@ func (p *parser) envelope(source *Node) (name string) {
 		switch {
 		case m == nil:
 		case m.Value.Str != EnvelopeDebezium && m.Value.Str != EnvelopeConnect:
-			p.Invalid(m, `"envelope" is "debezium" for changes, or "connect" for rows with a schema of Kafka Connect; `+
+			p.Invalid(m, `"envelope" must be "debezium" for changes, or "connect" for rows with a schema of Kafka Connect; `+
 				`without it a record is the row itself`)
 		case name != "" && name != m.Value.Str:
-			p.Invalid(m, `the source has "envelope": %q already`, name)
+			p.Invalid(m, `the source already has "envelope": %q`, name)
 		default:
 			name = m.Value.Str
 		}

@@ -31,7 +31,7 @@ func (p *Reader) Filter(n *Node) *Filter {
 		f.Conditions, f.Expr = p.conditions(n), expressionOf(n)
 		f.timing = expr.TimingOf(f.Expr)
 	default:
-		p.Invalid(n, `"filter" is an expression like "dep_delay > 15" or a list of conditions like `+
+		p.Invalid(n, `"filter" must be an expression like "dep_delay > 15" or a list of conditions like `+
 			`[{"field":"dep_delay","op":"gt","value":15}], not %s`, Article(n.Kind))
 		return nil
 	}
@@ -92,12 +92,12 @@ const conditionForm = `a condition is an expression like "dep_delay > 15", or an
 func (p *conditionReader) one(n *Node, depth int) (c Condition, ok bool) {
 	if p.count++; p.count > maxConditions {
 		if p.count == maxConditions+1 {
-			p.Invalid(n, "more than %d conditions in one filter", maxConditions)
+			p.Invalid(n, "a filter can have at most %d conditions", maxConditions)
 		}
 		return c, false
 	}
 	if depth > maxNesting {
-		p.Invalid(n, "conditions nested more than %d deep", maxNesting)
+		p.Invalid(n, "conditions can be nested at most %d deep", maxNesting)
 		return c, false
 	}
 	if n.Kind == codecs.String && strings.TrimSpace(n.Value.Str) != "" {
@@ -114,7 +114,7 @@ func (p *conditionReader) one(n *Node, depth int) (c Condition, ok bool) {
 			continue
 		}
 		if len(n.given()) > 1 {
-			p.Invalid(n, `%q has to be the only member of its condition`, op)
+			p.Invalid(n, `%q has to be the only field of its condition`, op)
 			return c, false
 		}
 		c.Op = op
@@ -132,9 +132,9 @@ func (p *conditionReader) combination(c *Condition, m *Node, depth int) bool {
 			c.Nested = []Condition{nested}
 		}
 	case c.Op == "not":
-		p.Invalid(m, `"not" holds one condition, an object or an expression`)
+		p.Invalid(m, `"not" takes one condition, an object or an expression`)
 	case m.Kind != codecs.Array || len(m.Children) == 0:
-		p.Invalid(m, "%q holds a list of conditions", c.Op)
+		p.Invalid(m, "%q takes a list of conditions", c.Op)
 	default:
 		c.Nested = p.list(m, depth+1)
 	}
@@ -146,12 +146,12 @@ func (p *conditionReader) comparison(c *Condition, n *Node) bool {
 	p.members(n, []string{"field", "op", "value", "and", "or", "not"}, nil)
 	field, op, value := n.Member("field"), n.Member("op"), n.written("value")
 	if field == nil {
-		p.Invalid(n, `member "field" is missing: `+conditionForm)
+		p.Invalid(n, `"field" is missing: `+conditionForm)
 	} else if f, ok := p.Field(field); ok {
 		c.Field = f.Path
 	}
 	if op == nil {
-		p.Invalid(n, `member "op" is missing: %s`, QuotedList(comparisonOps))
+		p.Invalid(n, `field "op" is missing: %s`, QuotedList(comparisonOps))
 		return false
 	}
 	text, ok := p.Text(op)
@@ -199,13 +199,13 @@ func (p *conditionReader) value(c *Condition, n, value *Node) {
 		if value != nil && value.Kind != codecs.Null {
 			c.Values[0] = value.Value
 			if value.Kind != codecs.Bool {
-				p.Invalid(value, `the value of "exists" is true or false; without it, true`)
+				p.Invalid(value, `the value of "exists" must be true (the default) or false`)
 			}
 		}
 		return
 	}
 	if value == nil {
-		p.Invalid(n, `member "value" is missing: what %q compares with`, c.Op)
+		p.Invalid(n, `field "value" is missing: %q needs a value to compare with`, c.Op)
 		return
 	}
 	switch {
@@ -213,20 +213,20 @@ func (p *conditionReader) value(c *Condition, n, value *Node) {
 		p.listed(c, value)
 		return
 	case value.Kind == codecs.Object || value.Kind == codecs.Array:
-		p.Invalid(value, "the value of %q is a string, a number, a boolean or null, not %s", c.Op, Article(value.Kind))
+		p.Invalid(value, "the value of %q must be a string, a number, a boolean or null, not %s", c.Op, Article(value.Kind))
 		return
 	case c.Op == "contains" && value.Kind != codecs.String:
-		p.Invalid(value, `the value of "contains" is a string, not %s`, Article(value.Kind))
+		p.Invalid(value, `the value of "contains" must be a string, not %s`, Article(value.Kind))
 	case slices.Contains([]string{"lt", "le", "gt", "ge"}, c.Op) &&
 		(value.Kind == codecs.Null || value.Kind == codecs.Bool):
-		p.Invalid(value, "the value of %q is a number or a string, not %s", c.Op, Article(value.Kind))
+		p.Invalid(value, "the value of %q must be a number or a string, not %s", c.Op, Article(value.Kind))
 	}
 	c.Values = []codecs.Value{value.Value}
 }
 
 func (p *conditionReader) listed(c *Condition, value *Node) {
 	if value.Kind != codecs.Array {
-		p.Invalid(value, `the value of "in" is a list, not %s`, Article(value.Kind))
+		p.Invalid(value, `the value of "in" must be a list, not %s`, Article(value.Kind))
 		return
 	}
 	if len(value.Children) > maxInValues {
@@ -235,7 +235,7 @@ func (p *conditionReader) listed(c *Condition, value *Node) {
 	}
 	for _, e := range value.Children {
 		if e.Kind == codecs.Object || e.Kind == codecs.Array {
-			p.Invalid(e, `the list of "in" holds strings, numbers, booleans and nulls, not %s`, Article(e.Kind))
+			p.Invalid(e, `the list of "in" can contain only strings, numbers, booleans and nulls, not %s`, Article(e.Kind))
 			continue
 		}
 		c.Values = append(c.Values, e.Value)

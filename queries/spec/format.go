@@ -20,7 +20,7 @@ func (p *Reader) formatOf(n *Node, s *Source) {
 	}
 	for _, name := range []string{"columns", "delimiter"} {
 		if m := n.Member(name); m != nil {
-			p.Invalid(m, `%q goes with the formats "csv" and "text"`, name)
+			p.Invalid(m, `%q applies only to the formats "csv" and "text"`, name)
 		}
 	}
 	if format != nil {
@@ -30,7 +30,7 @@ func (p *Reader) formatOf(n *Node, s *Source) {
 		s.Schema = p.SchemaOf(schema)
 	}
 	if schema != nil && s.Format == codecs.FormatJSON {
-		p.Invalid(schema, `"schema" goes with the formats "avro" and "protobuf": JSON has none`)
+		p.Invalid(schema, `"schema" applies only to the formats "avro" and "protobuf": remove it for JSON`)
 	}
 }
 
@@ -42,15 +42,15 @@ func (p *Reader) lines(n *Node) *linerecord.Format {
 	f := &linerecord.Format{Name: n.Member("format").Value.Str, Columns: []string{linerecord.DefaultColumn}, Typed: true}
 	for _, m := range []*Node{n.Member("schema"), n.Member("envelope"), n.Member("table").Member("envelope")} {
 		if m != nil {
-			p.Invalid(m, "%q does not go with the format %q", m.Name, f.Name)
+			p.Invalid(m, "%q does not apply to the format %q", m.Name, f.Name)
 		}
 	}
 	if m := n.Member("delimiter"); m != nil {
 		text, ok := p.Text(m)
 		if f.Delimiter = linerecord.Unescape(text); ok && !linerecord.ValidDelimiter(f.Delimiter) {
-			p.Invalid(m, `"delimiter" is one ASCII character, like ";" or "\t"`)
+			p.Invalid(m, `"delimiter" must be one ASCII character, like ";" or "\t"`)
 		} else if f.Name != linerecord.CSV {
-			p.Invalid(m, `"delimiter" goes with the format "csv"`)
+			p.Invalid(m, `"delimiter" applies only to the format "csv"`)
 		}
 	}
 	columns := n.Member("columns")
@@ -64,7 +64,7 @@ func (p *Reader) lines(n *Node) *linerecord.Format {
 	f.Columns = p.TextList(columns)
 	switch distinct := slices.Compact(slices.Sorted(slices.Values(f.Columns))); {
 	case len(f.Columns) == 0 || len(f.Columns) > maxLineColumns || len(distinct) < len(f.Columns):
-		p.Invalid(columns, `"columns" has 1 to %d different names`, maxLineColumns)
+		p.Invalid(columns, `"columns" must have 1 to %d different names`, maxLineColumns)
 	case f.Name == linerecord.Text && len(f.Columns) > 1:
 		p.Invalid(columns, `the format "text" puts each record into one column; other columns have to be generated from it`)
 	}
@@ -77,7 +77,7 @@ func (p *Reader) FormatName(n *Node) string { return p.formatName(n, formatNames
 func (p *Reader) formatName(n *Node, known []string) string {
 	text, ok := p.Text(n)
 	if ok && !slices.Contains(known, text) {
-		p.Invalid(n, `"format" is %s`, QuotedList(known))
+		p.Invalid(n, `"format" must be %s`, QuotedList(known))
 		return ""
 	}
 	return text
@@ -90,7 +90,7 @@ func (p *Reader) SchemaOf(n *Node) string {
 	}
 	text, ok := p.Text(n)
 	if ok && text == "" {
-		p.Invalid(n, `"schema" is a subject, a subject with a version like "orders-value:3", or the text of a schema`)
+		p.Invalid(n, `"schema" must be a subject, a subject with a version like "orders-value:3", or the text of a schema`)
 	}
 	return text
 }
@@ -109,9 +109,9 @@ func (p *Reader) MessageOf(n *Node, allowed bool) string {
 	switch text, ok := p.Text(n); {
 	case !ok:
 	case !allowed:
-		p.Invalid(n, `"message" goes with the formats "avro" and "protobuf"`)
+		p.Invalid(n, `"message" applies only to the formats "avro" and "protobuf"`)
 	case slices.ContainsFunc(strings.Split(strings.TrimPrefix(text, "."), "."), isInvalid):
-		p.Invalid(n, `"message" is the name of a Protobuf message or an Avro record, like "Order" or "shop.Order"`)
+		p.Invalid(n, `"message" must be the name of a Protobuf message or an Avro record, like "Order" or "shop.Order"`)
 	default:
 		return text
 	}

@@ -22,7 +22,7 @@ func (p *parser) groupBy(n *Node) {
 		return
 	}
 	if n.Kind != codecs.Array || len(n.Children) == 0 {
-		p.Invalid(n, `"group_by" is a list of field paths like ["origin"] and of named expressions like `+
+		p.Invalid(n, `"group_by" must be a list of field paths like ["origin"] and of named expressions like `+
 			`[{"day": "date(dep)"}]; leave it out for one group`)
 		return
 	}
@@ -42,7 +42,7 @@ func (p *parser) groupBy(n *Node) {
 // namedKey reads {"name": "expression"}, an element of "group_by".
 func (p *parser) namedKey(n *Node) {
 	if len(n.Children) != 1 {
-		p.Invalid(n, `a named expression is an object with one member, like {"day": "date(dep)"}`)
+		p.Invalid(n, `a named expression must be an object with one field, like {"day": "date(dep)"}`)
 		return
 	}
 	m := n.Children[0]
@@ -56,11 +56,11 @@ func (p *parser) aggregates(n *Node) {
 		return
 	}
 	if n.Kind != codecs.Object && n.Kind != codecs.Array || len(n.Children) == 0 {
-		p.Invalid(n, `"aggregate" is an object like {"flights": "count()"} or a list of {"fn", "field", "as"}`)
+		p.Invalid(n, `"aggregate" must be an object like {"flights": "count()"} or a list of {"fn", "field", "as"}`)
 		return
 	}
 	if len(n.Children) > MaxAggregates {
-		p.Invalid(n, `"aggregate" has more than %d members`, MaxAggregates)
+		p.Invalid(n, `"aggregate" has more than %d fields`, MaxAggregates)
 		return
 	}
 	for _, m := range n.Children {
@@ -95,7 +95,7 @@ func (p *Reader) listedAggregate(n *Node) (a Aggregate, ok bool) {
 	second := fn.Second
 	switch m := n.Member(second.Name); {
 	case m == nil:
-		p.Invalid(n, `member %q is missing: %s`, second.Name, fn.SecondMeaning())
+		p.Invalid(n, `field %q is missing: %s`, second.Name, fn.SecondMeaning())
 	case !second.IsExpr():
 		var fits bool
 		if a.Param, a.Separator, fits = second.Constant(m.Value); !fits {
@@ -138,7 +138,7 @@ func (p *Reader) operand(n *Node) *Field {
 // aggregateOf reads {"fn", "field", "as"}. The caller reads the members in extra.
 func (p *Reader) aggregateOf(n *Node, extra []string) (a Aggregate, ok bool) {
 	if n.Kind != codecs.Object {
-		p.Invalid(n, `an aggregate is an object like {"fn": "avg", "field": "dep_delay", "as": "avg_delay"}, not %s`,
+		p.Invalid(n, `an aggregate must be an object like {"fn": "avg", "field": "dep_delay", "as": "avg_delay"}, not %s`,
 			Article(n.Kind))
 		return a, false
 	}
@@ -147,7 +147,7 @@ func (p *Reader) aggregateOf(n *Node, extra []string) (a Aggregate, ok bool) {
 	a.At = n
 	switch fn := n.Member("fn"); {
 	case fn == nil:
-		p.Invalid(n, `member "fn" is missing: %s`, QuotedList(expr.AggregateNames()))
+		p.Invalid(n, `field "fn" is missing: %s`, QuotedList(expr.AggregateNames()))
 	default:
 		var isText bool
 		if a.Fn, isText = p.Text(fn); isText {
@@ -165,7 +165,7 @@ func (p *Reader) aggregateOf(n *Node, extra []string) (a Aggregate, ok bool) {
 			a.Name += "_" + a.Arg.Text
 		}
 	} else if function != nil && !countsRows {
-		p.Invalid(n, `member "field" is missing: the argument of %s`, a.Fn)
+		p.Invalid(n, `"field" is missing: the argument of %s`, a.Fn)
 	}
 	if m := n.Member("as"); m != nil {
 		a.Name, _ = p.Text(m)
@@ -193,7 +193,7 @@ func (p *parser) window(n *Node) {
 	if n == nil {
 		return
 	}
-	const form = `"window" is an object like {"tumbling": "1h"}`
+	const form = `"window" must be an object like {"tumbling": "1h"}`
 	if n.Kind != codecs.Object || len(n.given()) == 0 {
 		p.Invalid(n, form)
 		return
@@ -204,13 +204,14 @@ func (p *parser) window(n *Node) {
 	calendar := p.calendar(n)
 	switch {
 	case session != nil && (tumbling != nil || hopping != nil || every != nil):
-		p.Invalid(n, `a window is either {"session": GAP}, {"tumbling": D} or {"hopping": D, "every": D}`)
+		p.Invalid(n, `a window must be one of {"session": GAP}, {"tumbling": D} or {"hopping": D, "every": D}`)
 	case session != nil && calendar != nil:
-		p.Invalid(n, `"time_zone" and "offset" go with tumbling and hopping windows: a session begins with its first row`)
+		p.Invalid(n, `"time_zone" and "offset" apply only to tumbling and hopping windows: a session begins with its `+
+			`first row`)
 	case session != nil:
 		p.session(session)
 	case tumbling != nil && (hopping != nil || every != nil):
-		p.Invalid(n, `a window is either {"tumbling": D} or {"hopping": D, "every": D}`)
+		p.Invalid(n, `a window must be either {"tumbling": D} or {"hopping": D, "every": D}`)
 	case tumbling != nil:
 		p.spec.Window = &relation.Window{TumblingMs: p.windowLength(tumbling, calendar), Calendar: calendar}
 	case hopping != nil && every != nil:
@@ -228,7 +229,7 @@ func (p *parser) window(n *Node) {
 	}
 	if m := n.Member("allowed_lateness"); m != nil {
 		if p.at.lateness != nil {
-			p.Invalid(m, `"allowed_lateness" is there twice: once in "window" and once beside it`)
+			p.Invalid(m, `"allowed_lateness" is given twice, inside and outside "window": remove one`)
 			return
 		}
 		p.spec.AllowedLateness = p.duration(m)
@@ -240,13 +241,13 @@ func (p *parser) session(n *Node) {
 	w := &relation.Window{SessionMs: p.length(n)}
 	p.spec.Window = w
 	if w.SessionMs > dataflow.MaxEventTime {
-		p.Invalid(n, "a session gap is at most %s", FormatDuration(dataflow.MaxEventTime))
+		p.Invalid(n, "a session gap can be at most %s", FormatDuration(dataflow.MaxEventTime))
 	}
 }
 
 // length reads a duration of at least 1 ms.
 func (p *Reader) length(n *Node) int64 {
-	return p.positive(n, fmt.Sprintf("%q is at least 1ms", n.Name))
+	return p.positive(n, fmt.Sprintf("%q must be at least 1ms", n.Name))
 }
 
 // maxOverlap is the maximum number of windows that contain a row.
@@ -261,14 +262,14 @@ func (p *parser) hopping(hopping, every *Node, calendar *relation.Calendar) {
 	switch {
 	case p.found > before:
 	case inMonths(hopping) != inMonths(every):
-		p.Invalid(every, `"hopping" and "every" are both in months, or neither is`)
+		p.Invalid(every, `either both "hopping" and "every" must be in months, or neither`)
 	case w.EveryMs > w.HoppingMs:
-		p.Invalid(every, `windows of %s every %s leave gaps: "every" is at most "hopping"`, lengthText(hopping),
+		p.Invalid(every, `windows of %s every %s leave gaps: "every" must not be longer than "hopping"`, lengthText(hopping),
 			lengthText(every))
 	case w.HoppingMs > dataflow.MaxEventTime:
-		p.Invalid(hopping, "a hopping window is at most %s long", FormatDuration(dataflow.MaxEventTime))
+		p.Invalid(hopping, "a hopping window can be at most %s long", FormatDuration(dataflow.MaxEventTime))
 	case (w.HoppingMs-1)/w.EveryMs >= maxOverlap:
-		p.Invalid(every, "each row would lie in more than %d windows", maxOverlap)
+		p.Invalid(every, `each row would be in more than %d windows: make "every" longer or "hopping" shorter`, maxOverlap)
 	}
 }
 
@@ -281,7 +282,7 @@ func (p *parser) having(n *Node) {
 	case n.Kind == codecs.Array && len(n.Children) > 0:
 		p.spec.Having = &Filter{At: n, Conditions: p.conditions(n), Expr: expressionOf(n)}
 	default:
-		p.Invalid(n, `"having" is an expression like "flights > 10" or a list of conditions like `+
+		p.Invalid(n, `"having" must be an expression like "flights > 10" or a list of conditions like `+
 			`[{"field":"flights","op":"gt","value":10}]`)
 	}
 }

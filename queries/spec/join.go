@@ -70,7 +70,7 @@ func (p *parser) join(n *Node) {
 	for i, side := range []string{"left", "right"} {
 		m := n.Member(side)
 		if m == nil {
-			p.Invalid(n, `member "%s" is missing in "join": the topic of that side, like {"topic": "flights"}`, side)
+			p.Invalid(n, `field "%s" is missing in "join": give the source of that side, like {"topic": "flights"}`, side)
 			continue
 		}
 		s.Sources[i] = p.source(m)
@@ -78,7 +78,7 @@ func (p *parser) join(n *Node) {
 	switch table := n.Member("left").Member("table"); {
 	case table == nil:
 	case table.Member("ttl") != nil:
-		p.Invalid(table, `the table of a join is its right side: swap "left" and "right"`)
+		p.Invalid(table, `only the right side of a join can be a table here: swap "left" and "right"`)
 	default:
 		p.tableOf(&s.Sources[0], table)
 	}
@@ -89,8 +89,8 @@ func (p *parser) join(n *Node) {
 
 // nextJoin reads a further join, of the joined rows with another source.
 func (p *parser) nextJoin(n *Node) *Join {
-	const form = `a further join is an object like {"as": "price", "right": {"topic": "prices"}, "on": [["left.item", "item"]], ` +
-		`"window": {"within": "1h"}}`
+	const form = `each join after the first must be an object like {"as": "price", "right": {"topic": "prices"}, "on": ` +
+		`[["left.item", "item"]], "window": {"within": "1h"}}`
 	j := &Join{Type: relation.Inner}
 	var source Source
 	defer func() { p.spec.Sources = append(p.spec.Sources, source) }()
@@ -99,11 +99,11 @@ func (p *parser) nextJoin(n *Node) *Join {
 		return j
 	}
 	if m := n.Member("left"); m != nil {
-		p.Invalid(m, `the left side of a further join is the rows so far: it has only a "right" one`)
+		p.Invalid(m, `only the first join has a "left"; later joins use the result of the previous one: remove "left"`)
 	}
 	p.members(n, nextJoinMembers, nil)
 	if m := n.Member("right"); m == nil {
-		p.Invalid(n, `member "right" is missing: %s`, form)
+		p.Invalid(n, `field "right" is missing: %s`, form)
 	} else {
 		source = p.source(m)
 	}
@@ -111,13 +111,13 @@ func (p *parser) nextJoin(n *Node) *Join {
 	if m := n.Member("as"); m == nil && j.Type.Filters() {
 		j.As = "right"
 	} else if m == nil {
-		p.Invalid(n, `member "as" is missing, the name of the rows of "right": %s`, form)
+		p.Invalid(n, `field "as" (the name of the right side) is missing: %s`, form)
 	} else if text, ok := p.Text(m); ok {
 		taken := slices.DeleteFunc(p.spec.VisibleSides(), func(name string) bool { return name == "" })
 		taken = append(taken, relation.WindowStart, relation.WindowEnd)
 		j.As = text
 		if text == "" || slices.Contains(taken, text) {
-			p.Invalid(m, `"as" has to be a new name, not %q: the joined row has %s`, text, strings.Join(taken, ", "))
+			p.Invalid(m, `"as" has to be a new name, not %q: the joined row already has %s`, text, strings.Join(taken, ", "))
 		}
 	}
 	p.matching(n, j, &source)
@@ -135,10 +135,10 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 		always := Field{Text: "true", Expr: "true", At: n}
 		j.Unkeyed, j.On = true, [][2]Field{{always, always}}
 	case right.From != nil:
-		p.Invalid(n, `member "on" is missing in "join": the fields that have to be equal, like [["origin", "origin"]]; it `+
-			`may be left out only if a side has at most one row, as a stage with "aggregate" and no "group_by" has`)
+		p.Invalid(n, `field "on" is missing in "join": list the fields that must be equal, like [["origin", "origin"]]; `+
+			`it is optional only if one side has at most one row, such as a stage with "aggregate" and no "group_by"`)
 	default:
-		p.Invalid(n, `member "on" is missing in "join": the fields that have to be equal, like [["origin", "origin"]]`)
+		p.Invalid(n, `field "on" is missing in "join": list the fields that must be equal, like [["origin", "origin"]]`)
 	}
 	j.Filter = p.Filter(n.Member("filter"))
 	table := n.Member("right").Member("table")
@@ -162,8 +162,8 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 	case m != nil:
 		p.joinWindow(m, j)
 	case n.Member("left").Member("table") == nil:
-		p.Invalid(n, `member "window" is missing in "join": %s`, p.spec.orTable(`how near in time rows have to be, `+
-			joinWindowForms+`; or the right side has a "table"; `+StaticAdvice))
+		p.Invalid(n, `field "window" is missing in "join": %s`, p.spec.orTable(`say how close in time matching rows `+
+			`must be: `+joinWindowForms+`; or give the right side a "table"; `+StaticAdvice))
 	}
 	if j.Once = p.Flag(n.Member("dedupe_once")); j.Once && j.Type.Filters() && table == nil {
 		p.Invalid(n.Member("dedupe_once"), `"dedupe_once" has no meaning with "type": %q, which keeps each left row at `+
@@ -181,7 +181,7 @@ func (p *parser) joinLateness(n *Node) {
 		switch {
 		case m == nil:
 		case given:
-			p.Invalid(m, `"allowed_lateness" is there twice`)
+			p.Invalid(m, `"allowed_lateness" is given twice: remove one`)
 		default:
 			p.spec.AllowedLateness, given = p.duration(m), true
 		}
@@ -190,8 +190,8 @@ func (p *parser) joinLateness(n *Node) {
 
 // joinTable reads {"ttl"}, the member "table" of the right side, which replaces the window.
 func (p *parser) joinTable(join, n *Node, j *Join) {
-	const form = `"table" is an object like {"ttl": "30d"}: how long a row counts that no later one of its key replaces; ` +
-		`to join two tables that change, say "table": true on both sides; ` + StaticAdvice
+	const form = `"table" must be an object like {"ttl": "30d"}, where "ttl" is how long a row stays valid unless it is ` +
+		`replaced; to join two tables that change, say "table": true on both sides; ` + StaticAdvice
 	ttl := n.Member("ttl")
 	if n.Kind != codecs.Object || ttl == nil {
 		p.Invalid(n, form)
@@ -200,13 +200,13 @@ func (p *parser) joinTable(join, n *Node, j *Join) {
 	p.members(n, []string{"ttl", "envelope"}, nil)
 	j.Table, j.BeforeMs = true, p.reach(ttl)
 	if m := join.Member("window"); m != nil {
-		p.Invalid(m, `"window" has no meaning with a table, whose latest row counts up to its "ttl"`)
+		p.Invalid(m, `"window" has no meaning with a table, whose latest row is valid until its "ttl" ends`)
 	}
 	if m := join.Member("dedupe_once"); m != nil {
-		p.Invalid(m, `"dedupe_once" has no meaning with a table: each left row gets one row of it`)
+		p.Invalid(m, `"dedupe_once" has no meaning with a table: each left row matches at most one row of the table`)
 	}
 	if j.Type == relation.Right || j.Type == relation.Full {
-		p.Invalid(join.Member("type"), `the "type" of a join with a table is "inner", "left", "semi" or "anti", not %q`,
+		p.Invalid(join.Member("type"), `the "type" of a join with a table must be "inner", "left", "semi" or "anti", not %q`,
 			j.Type)
 	}
 }
@@ -229,10 +229,10 @@ func (p *parser) joinType(join *Node, j *Join) {
 	if text == "cross" {
 		hint = `; to join each row to the single row of a stage, such as a total, leave out "type" and "on"`
 	}
-	p.Invalid(n, `the "type" of a join is %s%s`, QuotedList(joinTypes), hint)
+	p.Invalid(n, `the "type" of a join must be %s%s`, QuotedList(joinTypes), hint)
 }
 
-const joinOnForm = `"on" is a list of 1 to 64 pairs of a left and a right field, like [["origin", "origin"]]`
+const joinOnForm = `"on" must be a list of 1 to 64 pairs of a left and a right field, like [["origin", "origin"]]`
 
 func (p *parser) joinOn(n *Node, j *Join) {
 	if n.Kind != codecs.Array || len(n.Children) == 0 || len(n.Children) > MaxGroupBy {
@@ -252,12 +252,12 @@ func (p *parser) joinOn(n *Node, j *Join) {
 	}
 }
 
-const joinWindowForms = `{"tumbling": "1h"} for the same window, {"within": "30m"} for at most so far apart, or ` +
-	`{"before": "1h", "after": "5m"} for a right row from so long before to so long after the left one`
+const joinWindowForms = `{"tumbling": "1h"} for the same window, {"within": "30m"} for rows at most that far apart, ` +
+	`or {"before": "1h", "after": "5m"} for a right row in that range around the left row`
 
 func (p *parser) joinWindow(n *Node, j *Join) {
 	if n.Kind != codecs.Object {
-		p.Invalid(n, `the "window" of a join is %s`, joinWindowForms)
+		p.Invalid(n, `the "window" of a join must be %s`, joinWindowForms)
 		return
 	}
 	p.members(n, joinWindowMembers, nil)
@@ -269,7 +269,7 @@ func (p *parser) joinWindow(n *Node, j *Join) {
 		forms++
 		j.TumblingMs, j.Calendar = p.windowLength(tumbling, calendar), calendar
 	case calendar != nil:
-		p.Invalid(n, `"time_zone" and "offset" go with {"tumbling": "1d"}: other joins go by how far apart rows are`)
+		p.Invalid(n, `"time_zone" and "offset" apply only to {"tumbling": "1d"}: other joins use the time between rows`)
 	}
 	if within != nil {
 		forms++
@@ -281,7 +281,7 @@ func (p *parser) joinWindow(n *Node, j *Join) {
 		j.BeforeMs, j.AfterMs = p.reach(before), p.reach(after)
 	}
 	if forms != 1 {
-		p.Invalid(n, `the "window" of a join is one of %s`, joinWindowForms)
+		p.Invalid(n, `the "window" of a join must be one of %s`, joinWindowForms)
 	}
 }
 
@@ -289,7 +289,7 @@ func (p *parser) joinWindow(n *Node, j *Join) {
 func (p *parser) reach(n *Node) int64 {
 	ms := p.duration(n)
 	if ms > dataflow.MaxEventTime {
-		p.Invalid(n, "%s is at most %s", describe(n), FormatDuration(dataflow.MaxEventTime))
+		p.Invalid(n, "%s can be at most %s", describe(n), FormatDuration(dataflow.MaxEventTime))
 	}
 	return ms
 }

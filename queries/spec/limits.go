@@ -22,7 +22,7 @@ func (p *parser) limit(n *Node) int64 {
 	}
 	bytes, ok := p.size(n)
 	if ok && bytes == 0 {
-		p.Invalid(n, "%s is at least 1 byte; leave it out to have no limit", describe(n))
+		p.Invalid(n, "%s must be at least 1 byte; leave it out to have no limit", describe(n))
 	}
 	return bytes
 }

@@ -54,8 +54,8 @@ func (q *Query) rolls() bool {
 func (p *parser) refuseRollingSide(right *Source, table *Node) (refused bool) {
 	rightIsTable := right.Table != nil || table != nil && table.Member("ttl") == nil
 	if p.spec.Sources[0].rolls() && !rightIsTable && right.At != nil || !p.spec.overTables() && right.rolls() {
-		p.Invalid(right.At, `a filter with now() makes a table of one side, whose rows enter and leave as time passes, `+
-			`and the other side is a stream: move the condition with now() to the "filter" after the join`)
+		p.Invalid(right.At, `a filter with now() turns one side of the join into a table, but the other side is a `+
+			`stream: move the condition with now() to the "filter" after the join`)
 		return true
 	}
 	return false

@@ -29,7 +29,7 @@ const maxOvers = 16
 
 // Overs reads the member "over" of a stage.
 func (p *Reader) Overs(q *Query, n *Node) (list []Over) {
-	const form = `"over" is an object like {"per": "customer", "by": "created", "values": {"total": "sum(amount)"}}`
+	const form = `"over" must be an object like {"per": "customer", "by": "created", "values": {"total": "sum(amount)"}}`
 	for _, m := range p.oneOrMore(n, maxOvers) {
 		if !p.Object(m, form, "per", "by", "values", "rows", "range", "groups", "exclude", "filter") {
 			continue
@@ -48,7 +48,7 @@ func (p *Reader) Overs(q *Query, n *Node) (list []Over) {
 			}
 		}
 		if values := m.Member("values"); values == nil {
-			p.Invalid(m, `%s: "values" are the members that each row gets`, form)
+			p.Invalid(m, `%s: "values" has the fields to add to each row`, form)
 		} else {
 			o.Values = p.AddedValues(q, values, `{"total": "sum(amount)"}`)
 		}
@@ -66,7 +66,7 @@ func (p *Reader) oneOrMore(n *Node, most int) []*Node {
 	case n.Kind != codecs.Array:
 		return []*Node{n}
 	case len(n.Children) == 0 || len(n.Children) > most:
-		p.Invalid(n, "a list in %s has 1 to %d elements", describe(n), most)
+		p.Invalid(n, "a list in %s must have 1 to %d elements", describe(n), most)
 		return nil
 	}
 	return n.Children
@@ -78,12 +78,12 @@ func (p *Reader) frame(o *Over) {
 	if n := o.At.Member("exclude"); n != nil {
 		names := []string{"row", "group", "ties"}
 		if o.Frame.Exclude = relation.Exclusion(1 + slices.Index(names, n.Value.Str)); o.Frame.Exclude == 0 {
-			p.Invalid(n, `"exclude" is %s`, QuotedList(names))
+			p.Invalid(n, `"exclude" must be %s`, QuotedList(names))
 		}
 	}
 	for unit, name := range []string{"range", "rows", "groups"} {
 		if n := o.At.Member(name); n != nil && o.FrameAt != nil {
-			p.Invalid(n, `%q and %q exclude each other: for several frames, "over" can be a list`, o.FrameAt.Name, name)
+			p.Invalid(n, `%q and %q cannot be used together: for several frames, "over" can be a list`, o.FrameAt.Name, name)
 		} else if n != nil {
 			o.Frame.Unit, o.FrameAt = relation.FrameUnit(unit), n
 		}
@@ -92,10 +92,10 @@ func (p *Reader) frame(o *Over) {
 	case o.FrameAt == nil || o.readDistances():
 	case o.Frame.Unit == relation.FrameRange:
 		p.Invalid(o.FrameAt, `"range" is how far the frame reaches back, like 10 or "1h", or the distances of its start `+
-			`and its end, like ["-1h", "1h"]; null there is no limit`)
+			`and its end, like ["-1h", "1h"]; null means no limit`)
 	default:
 		p.Invalid(o.FrameAt, `%q is a number like 7 for the last seven, or the distances of the first and the last one, `+
-			`like [-3, 3]; null there is no limit`, o.FrameAt.Name)
+			`like [-3, 3]; null means no limit`, o.FrameAt.Name)
 	}
 }
 
@@ -159,8 +159,8 @@ func boundAt(distance codecs.Value, unbounded relation.BoundKind) relation.Frame
 
 // RefuseEndless reports that an "over" of a stream keeps state for each of its partitions for ever.
 func (o *Over) RefuseEndless(r *Reporter) {
-	r.Add(o.At.Member("per"), fault.Unprocessable, codeUnboundedState, `"per" keeps something of every key, so state `+
-		`would grow without bound: use only aggregates in a frame like "range": "1h", or %s`, addLimit)
+	r.Add(o.At.Member("per"), fault.Unprocessable, codeUnboundedState, `"per" keeps state for every key, which would `+
+		`grow without bound: use only aggregates in a frame like "range": "1h", or %s`, addLimit)
 }
 
 // splitAtOver is called when the sources of a stage have been read. If the stage has "over", the steps before that

@@ -57,7 +57,7 @@ func Parse(text []byte, env Environment) (*Query, Problems) {
 		return nil, report.problems
 	}
 	if doc.root.Kind != codecs.Object {
-		report.Invalid(doc.root, "a query spec is a JSON object, not %s", Article(doc.root.Kind))
+		report.Invalid(doc.root, "a query spec must be a JSON object, not %s", Article(doc.root.Kind))
 		return nil, report.problems
 	}
 	return build(report, env, (*parser).parse)
@@ -112,8 +112,8 @@ func (p *parser) parse() {
 		p.parseStatement(statement)
 		return
 	case statement != nil:
-		p.AddName(statement, fault.Invalid, CodeInvalid, `only the whole query has "sql": write WITH %s AS (…) there, or `+
-			`make this stage a query of its own`, p.spec.Name)
+		p.AddName(statement, fault.Invalid, CodeInvalid, `a stage cannot have "sql": write WITH %s AS (…) in the "sql" `+
+			`of the query, or make this stage a query of its own`, p.spec.Name)
 		p.spec.Sources = []Source{{At: root, unknown: true}}
 		return
 	case tables != nil:
@@ -130,7 +130,7 @@ func (p *parser) parse() {
 	}
 	switch source, join := root.Member("source"), root.Member("join"); {
 	case source != nil && join != nil:
-		p.Invalid(source, `"source" and "join" exclude each other: the sides of a join are "left" and "right" in it`)
+		p.Invalid(source, `"source" and "join" cannot be used together: put the sources in "left" and "right" of "join"`)
 	case join != nil:
 		p.at.join = join
 		p.joins(join)
@@ -138,7 +138,7 @@ func (p *parser) parse() {
 		s.Sources = append(s.Sources, p.source(source))
 		p.tableOf(&s.Sources[0], source.Member("table"))
 	default:
-		p.Invalid(root, `member "source" is missing`)
+		p.Invalid(root, `field "source" is missing`)
 	}
 	p.parseSteps()
 }
@@ -188,7 +188,7 @@ func (p *Reader) members(n *Node, known, later []string) {
 			if hint == "" {
 				hint = suggest.DidYouMean(m.Name, append(known[:len(known):len(known)], later...))
 			}
-			p.AddName(m, fault.Invalid, CodeInvalid, "unknown member %q%s", m.Name, hint)
+			p.AddName(m, fault.Invalid, CodeInvalid, "unknown field %q%s", m.Name, hint)
 		}
 	}
 }
@@ -200,7 +200,7 @@ func memberElsewhere(name string, known []string) string {
 		{"stages subqueries cte ctes let", "with", `: write "with": {"big": {"source": {"topic": "orders"}}}`},
 		{"union unionall sources topics", "source", `: a union is "source": [{"topic": "web"}, {"topic": "store"}]`},
 		{"stage", "query", `: write {"query": "name"}`},
-		{"eventtime maxdelay start until", "source", `: it is a member of a source, beside "topic"`},
+		{"eventtime maxdelay start until", "source", `: it belongs in the source, next to "topic"`},
 		{"within", "on", `: write "window": {"within": "5m"}`},
 		{"where", "filter", `: write "filter"`},
 		{"from topic", "source", `: write "source": {"topic": "flights"}`},
@@ -209,7 +209,7 @@ func memberElsewhere(name string, known []string) string {
 				howto.ShowTopRows},
 		{"partitionby partition", "per", `: write "per"`},
 		{"orderby order", "by", `: write "by"`},
-		{"offset", "select", `: "offset" is a member of "top"; to skip results, use ` + howto.SkipResults},
+		{"offset", "select", `: "offset" belongs in "top"; to skip results, use ` + howto.SkipResults},
 		{"columns fields", "select", `: write "select": {"airport": "origin"}`},
 		{"type size length duration sizems", "tumbling", `: write {"tumbling": "1h"}`},
 		{"advance advanceby hop slide step sliding", "every", `: write {"hopping": "1h", "every": "5m"}`},
@@ -231,11 +231,11 @@ func (p *parser) name(root *Node) {
 		return
 	}
 	if n == nil && p.spec.SQL != nil {
-		p.Invalid(root, `member "name" is missing: %s`, SQLAdvice)
+		p.Invalid(root, `field "name" is missing: %s`, SQLAdvice)
 		return
 	}
 	if n == nil {
-		p.Invalid(root, `member "name" is missing`)
+		p.Invalid(root, `field "name" is missing`)
 		return
 	}
 	p.spec.Name = p.NameOf(n, "query", 128)
@@ -249,7 +249,8 @@ func (p *Reader) nameOf(n *Node, what string, most int, marks string) string {
 	text, ok := p.Text(n)
 	if ok && !validName(text, most, marks) {
 		first := strings.Join(append([]string{"letter", "digit"}, strings.Split(marks, "")...), " or ")
-		p.Invalid(n, "a %s's name is 1 to %d of the characters A-Z a-z 0-9 . _ - and starts with a %s", what, most, first)
+		p.Invalid(n, "a %s's name must have 1 to %d of the characters A-Z a-z 0-9 . _ - and start with a %s",
+			what, most, first)
 	}
 	return text
 }
@@ -300,7 +301,8 @@ func (p *parser) shape() {
 			QuotedList(append([]string{"window", "aggregate", "join"}, waiting...)))
 	}
 	if at.having != nil && (at.window == nil || ranks) && !at.grouped() {
-		p.Invalid(at.having, `"having" has no meaning without "aggregate" or "group_by": it keeps grouped rows`)
+		p.Invalid(at.having, `"having" has no meaning without "aggregate" or "group_by": use "filter" for rows that are `+
+			`not grouped`)
 	}
 	if at.lateness != nil && at.window == nil && at.join == nil && at.ttl == nil && !at.waits && !p.merges() {
 		p.Invalid(at.lateness, `"allowed_lateness" has no meaning without %s`,
@@ -317,7 +319,7 @@ func (p *parser) merges() bool {
 // how long or how much to keep.
 func (p *parser) running(n *Node) {
 	at := &p.at
-	at.ttl, at.ttlMs = n, p.positive(n, `"ttl" is at least 1ms`)
+	at.ttl, at.ttlMs = n, p.positive(n, `"ttl" must be at least 1ms`)
 	if at.window == nil && at.grouped() && (n != nil || p.limited() || p.spec.overTables()) {
 		p.spec.Window = &relation.Window{Running: true, TTLMs: at.ttlMs}
 	}
@@ -336,7 +338,7 @@ func (p *parser) emit(n *Node) bool {
 		p.changes(n.Member("changes"))
 		p.members(n, []string{"changes"}, nil)
 	default:
-		p.Invalid(n, `"emit" is "final", "changes" or {"changes": {"every": "1s"}}`)
+		p.Invalid(n, `"emit" must be "final", "changes" or {"changes": {"every": "1s"}}`)
 		return false
 	}
 	return true
@@ -350,7 +352,8 @@ func (p *parser) checkChanges(n *Node) {
 	case at.window != nil || s.Window != nil || s.overTables() || s.Top != nil || s.readsUnknown():
 	case at.grouped(): // reported by shape
 	case !s.EarlyPairs:
-		p.Invalid(n, `emit "changes" has no meaning without "window", "aggregate" or "join": each row comes out at once`)
+		p.Invalid(n, `emit "changes" has no meaning without "window", "aggregate" or "join": each row is written `+
+			`immediately`)
 	case s.ChangesEveryMs > 0:
 		p.Invalid(n, `"every" has no meaning without groups, because a join writes each pair once: write "emit": "changes"`)
 	default:
@@ -360,12 +363,12 @@ func (p *parser) checkChanges(n *Node) {
 
 // changes reads how often changes are emitted.
 func (p *parser) changes(n *Node) {
-	if !p.Object(n, `"changes" is an object like {"every": "1s"}`, "every") {
+	if !p.Object(n, `"changes" must be an object like {"every": "1s"}`, "every") {
 		return
 	}
 	every := n.Member("every")
 	if p.spec.ChangesEveryMs = p.duration(every); p.spec.ChangesEveryMs > msPerDay {
-		p.Invalid(every, `"every" is at most 1d`)
+		p.Invalid(every, `"every" can be at most 1d`)
 	}
 }
 

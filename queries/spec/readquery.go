@@ -14,8 +14,8 @@ import (
 // is the place in a source that names the query.
 func (g *graph) otherQuery(source, reference *Node, name string) *Query {
 	if name == g.root.Name {
-		g.Invalid(reference, `a query cannot read its own results: to take another step, move the first ones to a stage `+
-			`in "with", and read that`)
+		g.Invalid(reference, `a query cannot read its own results: move the first steps to a stage in "with", and read `+
+			`that stage`)
 		return nil
 	}
 	if g.env.Others == nil {

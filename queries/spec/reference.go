@@ -36,10 +36,10 @@ func (p *parser) refuseTopicMembers(n *Node) {
 	for _, m := range n.given() {
 		switch {
 		case m.Name == "topic":
-			p.AddName(m, fault.Invalid, CodeInvalid, `"topic" and "query" exclude each other; a list of both is their union, like `+
-				`[{"topic": "orders"}, {"query": "returns"}]`)
+			p.AddName(m, fault.Invalid, CodeInvalid, `"topic" and "query" cannot be used together; to read both, write a `+
+				`union, like [{"topic": "orders"}, {"query": "returns"}]`)
 		case m.Name == "event_time" && (n.Member("unnest") != nil || p.at.root.Member("unnest") != nil):
-			p.AddName(m, fault.Invalid, CodeInvalid, `the rows of "query" have their event times already: for the time of an `+
+			p.AddName(m, fault.Invalid, CodeInvalid, `the rows of "query" already have event times: for the time of an `+
 				`element, unnest all levels in the source that reads the topic, like "unnest": [{"path": "orders", "as": "o"}, `+
 				`{"path": "o.lines", "as": "line"}], and write "event_time" there`)
 		case m.Name != "filter" && slices.Contains(sourceMembers, m.Name):
@@ -68,7 +68,7 @@ func (p *parser) tableOf(s *Source, n *Node) {
 	case s.From == nil:
 		s.Table = p.table(n)
 	case s.Table != nil && (n.Kind != codecs.Bool || !n.Value.Bool()):
-		p.Invalid(n, `the rows of %q change, so they are a table already, with a key of their own: leave "table" out`,
+		p.Invalid(n, `the rows of %q change, so they are already a table with a key: remove "table"`,
 			s.From[0].Name)
 	case s.Table == nil:
 		p.newestOf(s, n)
@@ -86,11 +86,13 @@ func (p *parser) newestOf(s *Source, n *Node) {
 	case n.Member("envelope") != nil:
 		p.Invalid(n.Member("envelope"), `"envelope" has no meaning with "query": write it in the source that reads the topic`)
 	case n.Member("key") == nil && from.Window == nil && (from.Writer() == nil || !from.Writer().Grouped):
-		p.Invalid(n, `the rows of %q have no key: say which fields tell them apart, as "table": {"key": "id"}`, from.Name)
+		p.Invalid(n, `the rows of %q have no key: name the fields that identify a row, as in "table": {"key": "id"}`,
+			from.Name)
 	}
 	for _, f := range s.Table.Key {
 		if f.Expr != "" {
-			p.Invalid(f.At, `with "query" a key is a path: give the expression a name in the "select" of %q`, from.Name)
+			p.Invalid(f.At, `with "query", a key must be a field path: give the expression a name in the "select" of %q`,
+				from.Name)
 		}
 	}
 }
@@ -99,7 +101,7 @@ func (p *parser) newestOf(s *Source, n *Node) {
 func (p *parser) union(n *Node) (s Source) {
 	s.At, s.Steps = n, map[string]any{}
 	if len(n.Children) == 0 || len(n.Children) > maxUnion {
-		p.Invalid(n, `a union is a list of 1 to %d sources, like [{"topic": "web"}, {"topic": "store"}]`, maxUnion)
+		p.Invalid(n, `a union must be a list of 1 to %d sources, like [{"topic": "web"}, {"topic": "store"}]`, maxUnion)
 		return s
 	}
 	var entries []*Query
@@ -119,7 +121,7 @@ func (p *parser) union(n *Node) (s Source) {
 	}
 	s.From = entries
 	if s.paths() > maxPaths {
-		p.Invalid(n, "through this union and earlier ones a record comes more than %d times: list each stage once", maxPaths)
+		p.Invalid(n, "this union and earlier ones read the same record more than %d times: list each stage once", maxPaths)
 		s.From = entries[:1]
 	}
 	if entries[0].Changes {
@@ -131,7 +133,7 @@ func (p *parser) union(n *Node) (s Source) {
 // entry returns the stage with the rows of an entry of a union; nil after a problem.
 func (p *parser) entry(n *Node) *Query {
 	if n.Kind == codecs.Array {
-		p.Invalid(n, "a union is one list: write the entries of this one in the list around it")
+		p.Invalid(n, "unions cannot be nested: move these sources to the outer list")
 		return nil
 	}
 	s := p.source(n)
@@ -155,14 +157,14 @@ func (p *parser) entry(n *Node) *Query {
 // mixedUnion reports an entry whose rows are of another kind than those of the first.
 func (p *parser) mixedUnion(n *Node, first, entry *Query) {
 	if first.rolls() || entry.rolls() {
-		p.Invalid(n, `a union has streams or tables, and a filter with now() makes a table of only one of these entries: `+
-			`move the condition with now() to the "filter" after the union, or give each entry such a filter`)
+		p.Invalid(n, `a union cannot mix streams and tables, and a filter with now() turns only one of these sources `+
+			`into a table: move the condition with now() to the "filter" after the union, or give each source such a filter`)
 		return
 	}
-	kinds := "the first entry is a table, whose rows change, and this one is a stream"
+	kinds := "the first source is a table, whose rows change, and this one is a stream"
 	if entry.Changes {
-		kinds = "the first entry is a stream, and this one is a table, whose rows change"
+		kinds = "the first source is a stream, and this one is a table, whose rows change"
 	}
-	p.Invalid(n, `a union has streams or tables, but %s: make a table of the stream with "table": {"key": "id"}, or read `+
-		`the topic of the table without "table" for a stream of all its records`, kinds)
+	p.Invalid(n, `a union cannot mix streams and tables, but %s: make a table of the stream with "table": {"key": `+
+		`"id"}, or read the topic of the table without "table" for a stream of all its records`, kinds)
 }

@@ -8,7 +8,7 @@ func (p *parser) results(n *Node) {
 	if n == nil {
 		return
 	}
-	const shape = `"results" is an object like {"ttl": "7d", "max_bytes": 1073741824}`
+	const shape = `"results" must be an object like {"ttl": "7d", "max_bytes": 1073741824}`
 	if !p.Object(n, shape, "ttl", "max_bytes", "keep_latest") {
 		return
 	}

@@ -16,13 +16,13 @@ func (p *parser) selects(n *Node) {
 	if n.Kind != codecs.Object || len(n.Children) == 0 {
 		hint := ""
 		if n.Kind == codecs.String && strings.TrimSpace(n.Value.Str) == "*" {
-			hint = `; leave it out for all that a row has`
+			hint = `; leave it out to keep all fields`
 		}
-		p.Invalid(n, `"select" is an object from field to expression like {"airport": "origin"}%s`, hint)
+		p.Invalid(n, `"select" must be an object that maps field names to expressions, like {"airport": "origin"}%s`, hint)
 		return
 	}
 	if len(n.Children) > MaxSelect {
-		p.Invalid(n, `"select" has more than %d members`, MaxSelect)
+		p.Invalid(n, `"select" has more than %d fields`, MaxSelect)
 		return
 	}
 	var drop []*Node

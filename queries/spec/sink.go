@@ -12,12 +12,12 @@ type Copy struct {
 func (p *parser) copies(root *Node) {
 	s := p.spec
 	s.Sink = root.Member("sink")
-	s.Late = p.copyTo(root.Member("late"), `"late" is {"topic": NAME}`)
+	s.Late = p.copyTo(root.Member("late"), `"late" must be {"topic": NAME}`)
 	if n := root.Member("on_error"); n != nil && n.Kind == codecs.String && n.Value.Str == "stop" {
 		s.StopOnError = true
 	} else {
 		s.OnError = p.copyTo(n,
-			`"on_error" is "stop" or {"topic": NAME}; without it failing rows are kept in the query's own `+
+			`"on_error" must be "stop" or {"topic": NAME}; without it failing rows are kept in the query's own `+
 				`dead-letter log`)
 	}
 }
@@ -45,7 +45,7 @@ const MaxTopicName = 249
 func (p *Reader) TopicOf(n *Node) string {
 	topic := n.Member("topic")
 	if topic == nil {
-		p.Invalid(n, `member "topic" is missing in "%s"`, n.Name)
+		p.Invalid(n, `field "topic" is missing in "%s"`, n.Name)
 		return ""
 	}
 	return p.nameOf(topic, "topic", MaxTopicName, "_")

@@ -45,9 +45,9 @@ func (p *parser) source(n *Node) (s Source) {
 // topic reads a source that names a topic.
 func (p *parser) topic(n *Node, s *Source) {
 	if topic := n.Member("topic"); topic == nil {
-		p.Invalid(n, `member "topic" is missing in "source"`)
+		p.Invalid(n, `field "topic" is missing in "source"`)
 	} else if topic.Kind == codecs.Array {
-		p.Invalid(topic, `"topic" is one name: several topics are read as a union, with a source for each, like `+
+		p.Invalid(topic, `"topic" must be a single name: to read several topics, write a union like `+
 			`"source": [{"topic": "web"}, {"topic": "store"}]`)
 	} else if text, ok := p.Text(topic); ok && text == "" {
 		p.Invalid(topic, `"topic" is empty`)
@@ -67,7 +67,7 @@ func (p *parser) topicMembers(n *Node, s *Source) {
 	}
 	if m := n.Member("until"); m != nil {
 		if s.UntilEnd = m.Kind == codecs.String && m.Value.Str == "end"; !s.UntilEnd {
-			p.Invalid(m, `"until" is "end"; without it the query runs on`)
+			p.Invalid(m, `"until" must be "end"; leave it out to keep the query running`)
 		}
 	}
 	if m := n.Member("event_time"); m != nil {
@@ -78,9 +78,9 @@ func (p *parser) topicMembers(n *Node, s *Source) {
 	s.Instants = p.Instants(n.Member("event_time_unit"), n.Member("time_zone"), n.Member("event_time") != nil)
 	s.MaxOutOfOrderness = p.duration(n.Member("max_out_of_orderness"))
 	s.MaxAhead = p.positive(n.Member("max_ahead"),
-		`"max_ahead" is at least 1ms; without it a record moves the watermark as far as its event time says`)
+		`"max_ahead" must be at least 1ms; leave it out to have no limit`)
 	s.IdleTimeout = p.positive(n.Member("idle_timeout"),
-		`"idle_timeout" is at least 1ms; without it no partition is ever passed over`)
+		`"idle_timeout" must be at least 1ms; leave it out to always wait for idle partitions`)
 	advance := n.Member("idle_advance")
 	if s.IdleAdvance = p.Flag(advance); s.IdleAdvance && n.Member("idle_timeout") == nil {
 		p.Invalid(advance, `"idle_advance" needs "idle_timeout", the time without new records after which it applies`)
@@ -115,7 +115,7 @@ func (p *parser) maxDelay(source *Node, topic string) (ms int64) {
 	for _, name := range ReplacedByMaxDelay(source) {
 		p.Invalid(source.Member(name), `%q cannot be combined with "max_delay", which replaces it: remove %[1]q`, name)
 	}
-	return p.positive(m, `"max_delay" is at least 1ms, because it takes time to store a record`)
+	return p.positive(m, `"max_delay" must be at least 1ms, because it takes time to store a record`)
 }
 
 // Instants reads the format of event times.
@@ -126,9 +126,9 @@ func (p *Reader) Instants(unitNode, zoneNode *Node, hasField bool) (read codecs.
 		switch {
 		case !ok:
 		case !known:
-			p.Invalid(m, `"event_time_unit" is %s, not %q`, QuotedList(codecs.TimeUnitNames()), text)
+			p.Invalid(m, `"event_time_unit" must be %s, not %q`, QuotedList(codecs.TimeUnitNames()), text)
 		case !hasField:
-			p.Invalid(m, `"event_time_unit" has no meaning without "event_time", the field that it is the unit of`)
+			p.Invalid(m, `"event_time_unit" has no meaning without "event_time": add that, or remove the unit`)
 		}
 		read.Unit = unit
 	}

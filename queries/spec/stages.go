@@ -74,19 +74,19 @@ func (g *graph) readWith(n *Node) {
 	}
 	switch {
 	case n.Kind != codecs.Object:
-		g.Invalid(n, `"with" is an object with a spec for each stage, like {"big": {"source": {"topic": "orders"}, `+
+		g.Invalid(n, `"with" must be an object with a spec for each stage, like {"big": {"source": {"topic": "orders"}, `+
 			`"filter": "amount > 100"}}, not %s`, Article(n.Kind))
 	case len(n.given()) > maxStages:
-		g.AddName(n.given()[maxStages], fault.Invalid, CodeInvalid, `"with" has %d stages, more than %d: make some `+
-			`of them a query of their own, and read that with {"query": NAME}`, len(n.given()), maxStages)
+		g.AddName(n.given()[maxStages], fault.Invalid, CodeInvalid, `"with" has %d stages, more than %d: move some of `+
+			`them to a separate query, and read it with {"query": NAME}`, len(n.given()), maxStages)
 		fallthrough
 	default:
 		g.with = n
 		for _, m := range n.given() {
 			g.names[m.Name] = true
 			if !validName(m.Name, 128, "") {
-				g.AddName(m, fault.Invalid, CodeInvalid, "a stage's name is 1 to 128 of the characters A-Z a-z 0-9 . _ - and "+
-					"starts with a letter or digit")
+				g.AddName(m, fault.Invalid, CodeInvalid, "a stage's name must have 1 to 128 of the characters A-Z a-z 0-9 . "+
+					"_ - and start with a letter or digit")
 			}
 		}
 	}
@@ -96,7 +96,7 @@ func (g *graph) readWith(n *Node) {
 func (g *graph) stage(reference *Node, name string) *Query {
 	if at := slices.Index(g.reading, name); at >= 0 {
 		circle := append(slices.Clone(g.reading[at:]), name)
-		g.Invalid(reference, `stages cannot read each other in a cycle, and here %s: let one of them read a topic, like `+
+		g.Invalid(reference, `stages cannot read each other in a cycle, but %s: let one of them read a topic, like `+
 			`{"topic": %q}, or another stage`, strings.Join(circle, " reads "), name)
 		return nil
 	}
@@ -113,7 +113,7 @@ func (g *graph) stage(reference *Node, name string) *Query {
 		g.parsed[name] = nil
 		return nil
 	case n.Kind != codecs.Object:
-		g.Invalid(n, `a stage is a spec without "name" and "sink", like {"source": {"topic": "orders"}}, not %s`,
+		g.Invalid(n, `a stage must be a spec without "name" and "sink", like {"source": {"topic": "orders"}}, not %s`,
 			Article(n.Kind))
 		g.parsed[name] = nil
 		return nil
@@ -222,16 +222,17 @@ func (p *parser) stageMembers() {
 		switch {
 		case n == nil:
 		case name == "name":
-			p.AddName(n, fault.Invalid, CodeInvalid, `a stage has no "name": its name is that of its member in "with"`)
+			p.AddName(n, fault.Invalid, CodeInvalid, `a stage cannot have "name": its key in "with" is its name`)
 		case name == "with":
-			p.AddName(n, fault.Invalid, CodeInvalid, `stages are not nested: move these to the "with" of the query, where any `+
-				`stage may read any other`)
+			p.AddName(n, fault.Invalid, CodeInvalid, `stages cannot be nested: move these to the "with" of the query, `+
+				`where any stage may read any other`)
 		default:
-			p.AddName(n, fault.Invalid, CodeInvalid, `%q belongs to the whole query, not to a stage: write it beside "with"`, name)
+			p.AddName(n, fault.Invalid, CodeInvalid, `%q belongs to the whole query, not to a stage: move it to the top `+
+				`level of the spec`, name)
 		}
 	}
 	if p.spec.ChangesEveryMs > 0 && !p.spec.Implicit {
-		p.Invalid(p.at.root.Member("emit"), `a stage passes its changes on at once: write "emit": "changes" here, and `+
+		p.Invalid(p.at.root.Member("emit"), `a stage cannot delay its changes: write "emit": "changes" here, and `+
 			`"every" in the "emit" of the query`)
 	}
 	if q := p.spec; q.Running() && q.Window.TTLMs == 0 { // its rows are never final

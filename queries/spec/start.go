@@ -53,7 +53,7 @@ func (s Start) String() string {
 // startReader reads the member "start" of a source.
 type startReader struct{ *Reader }
 
-const startForms = `"start" is "earliest", "latest", {"offset": {"0": 17}} with an offset for each partition, or ` +
+const startForms = `"start" must be "earliest", "latest", {"offset": {"0": 17}} with an offset for each partition, or ` +
 	`{"timestamp": MS}`
 
 func (p startReader) start(n *Node) Start {
@@ -83,7 +83,7 @@ func (p startReader) start(n *Node) Start {
 
 func (p startReader) offsets(n *Node) map[int32]log.Offset {
 	if n.Kind != codecs.Object {
-		p.Invalid(n, `"offset" has to be an object from partition to offset like {"0": 17}, not %s`, Article(n.Kind))
+		p.Invalid(n, `"offset" has to be an object that maps partitions to offsets, like {"0": 17}, not %s`, Article(n.Kind))
 		return nil
 	}
 	offsets := make(map[int32]log.Offset, len(n.Children))
@@ -94,7 +94,7 @@ func (p startReader) offsets(n *Node) map[int32]log.Offset {
 			continue
 		}
 		if m.Kind != codecs.Int || m.Value.Int() < 0 {
-			p.Invalid(m, "an offset is an integer from 0")
+			p.Invalid(m, "an offset must be a non-negative integer")
 			continue
 		}
 		offsets[int32(partition)] = log.Offset(m.Value.Int())
@@ -103,7 +103,8 @@ func (p startReader) offsets(n *Node) map[int32]log.Offset {
 }
 
 func (p startReader) timestamp(n *Node) int64 {
-	const wanted = `"timestamp" is an append time, like "2024-03-05T14:07:00Z" or in seconds or milliseconds since 1970`
+	const wanted = `"timestamp" must be an append time, like "2024-03-05T14:07:00Z" or in seconds or milliseconds ` +
+		`since 1970`
 	if n.Kind != codecs.String && (n.Kind != codecs.Int || n.Value.Int() < 0) {
 		p.Invalid(n, wanted)
 		return math.MaxInt64

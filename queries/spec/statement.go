@@ -40,7 +40,7 @@ func (p *parser) parseStatement(n *Node) {
 			continue
 		case m.Kind == codecs.Null:
 		case clauses[m.Name] != "":
-			p.AddName(m, fault.Invalid, CodeInvalid, `"sql" and %q exclude each other: write %s in the statement`, m.Name,
+			p.AddName(m, fault.Invalid, CodeInvalid, `"sql" and %q cannot be used together: write %s in the statement`, m.Name,
 				clauses[m.Name])
 		default:
 			p.AddName(m, fault.Invalid, CodeInvalid, `%q belongs to a table: write "tables": {"NAME": {%[1]q: …}}`, m.Name)
@@ -98,11 +98,11 @@ func (s *Statement) Tables() []*Node {
 		return nil
 	}
 	if n.Kind != codecs.Object {
-		s.Invalid(n, `"tables" is an object like {"orders": %s}, not %s`, example, Article(n.Kind))
+		s.Invalid(n, `"tables" must be an object like {"orders": %s}, not %s`, example, Article(n.Kind))
 		return nil
 	}
 	return slices.DeleteFunc(n.given(), func(m *Node) bool {
-		return !s.Object(m, "a table is an object like "+example, append(TableOptions(), "columns", "key")...)
+		return !s.Object(m, "a table must be an object like "+example, append(TableOptions(), "columns", "key")...)
 	})
 }
 
@@ -137,7 +137,7 @@ func (s *Statement) Read(r Reading) {
 	}
 	source := s.parser.sourceOf(&r, options, written)
 	if r.Versioned && source.Table != nil {
-		s.Invalid(written, "the rows of %q change, and have no event times by which as_of could choose one: join it "+
+		s.Invalid(written, "the rows of %q change and have no event times, which as_of needs: join it "+
 			"without as_of", r.SQLName)
 	}
 	source.SQLName, source.Versioned = r.SQLName, r.Versioned

@@ -27,8 +27,8 @@ func (p *parser) staticJoin(join, table *Node, j *Join, right *Source) {
 			j.BeforeMs, j.AfterMs = allTimeMs, allTimeMs
 			return
 		}
-		p.Invalid(join.Member("type"), `a stream may always bring a partner for a right row, so "type" cannot be %q here: `+
-			`to follow the rows that have none so far, give both sides "table": {"insert_only": true}`, j.Type)
+		p.Invalid(join.Member("type"), `"type" cannot be %q here, because a match for a right row may always arrive `+
+			`later: to get the rows that have no match so far, give both sides "table": {"insert_only": true}`, j.Type)
 	}
 	p.refuse(right.At, `for a side whose rows match at any time`, "max_out_of_orderness", "max_ahead", "idle_timeout")
 	j.Static, j.BeforeMs = true, allTimeMs
@@ -41,10 +41,10 @@ func (p *parser) staticJoin(join, table *Node, j *Join, right *Source) {
 		return
 	}
 	j.Table, right.Versioned = true, true
-	p.refuse(join, `with a table: each left row gets one row of it`, "dedupe_once")
+	p.refuse(join, `with a table: each left row matches at most one row of the table`, "dedupe_once")
 	if t.Key != nil && j.On != nil && !isJoinKey(t.Key, j) {
-		p.Invalid(table, `a stream gets the last row for each value of the right fields in "on", so "key" has to name `+
-			`these; leave "table" out to get all matching rows`)
+		p.Invalid(table, `the table has one row for each value of the right fields in "on", so "key" must name those `+
+			`fields; remove "table" to get all matching rows`)
 	}
 }
 

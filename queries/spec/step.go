@@ -59,7 +59,7 @@ func (p *parser) besideSource(n *Node, s Step) {
 		p.Invalid(n, `in a join %q belongs to a side: "left": {"topic": "orders", %[1]q: {…}}`, s.Name)
 	case len(sources) == 0:
 	case sources[0].Steps[s.Name] != nil:
-		p.Invalid(n, `%q is there twice: once in "source" and once beside it`, s.Name)
+		p.Invalid(n, `%q is given twice, inside and outside "source": remove one`, s.Name)
 	default:
 		sources[0].Steps[s.Name] = s.Read(p.Reader, p.spec, n)
 	}
@@ -68,17 +68,17 @@ func (p *parser) besideSource(n *Node, s Step) {
 // AddedValues reads the member "values" of a step, whose members the rows of a stage gain.
 func (p *Reader) AddedValues(q *Query, values *Node, example string) (list []Select) {
 	if values.Kind != codecs.Object || len(values.Children) == 0 || len(values.Children) > MaxGroupBy {
-		p.Invalid(values, `"values" is an object of 1 to %d members like %s`, MaxGroupBy, example)
+		p.Invalid(values, `"values" must be an object of 1 to %d fields like %s`, MaxGroupBy, example)
 		return nil
 	}
 	for _, m := range values.Children {
 		if slices.Contains(q.Added, m.Name) {
-			p.Invalid(m, "another step adds a field %q", m.Name)
+			p.Invalid(m, "another step already adds a field %q", m.Name)
 		}
 		text, ok := p.Text(m)
 		switch {
 		case m.Name == "":
-			p.Invalid(m, `a member of "values" has an empty name`)
+			p.Invalid(m, `a field of "values" has an empty name`)
 		case ok && strings.TrimSpace(text) == "":
 			p.Invalid(m, "the expression for %q is empty", m.Name)
 		case ok:

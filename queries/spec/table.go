@@ -12,11 +12,11 @@ type Table struct {
 // overTables reports whether the first source is read as a table. That decides which members the query may have.
 func (q *Query) overTables() bool { return len(q.Sources) > 0 && q.Sources[0].Table != nil }
 
-const keyForm = `"key" is a path, an expression or a list of 1 to %d of them`
+const keyForm = `"key" must be a path, an expression or a list of 1 to %d of them`
 
 // table reads true or {"key", "envelope"}.
 func (p *parser) table(n *Node) *Table {
-	const form = `"table" is true, or an object like {"key": "id"}`
+	const form = `"table" must be true or an object like {"key": "id"}`
 	t := &Table{At: n}
 	if n.Kind == codecs.Bool {
 		if !n.Value.Bool() {
@@ -25,7 +25,8 @@ func (p *parser) table(n *Node) *Table {
 		return t
 	}
 	if ttl := n.Member("ttl"); ttl != nil {
-		p.Invalid(ttl, `"ttl" goes with the table on the right of a join: here a row counts until it is replaced or deleted`)
+		p.Invalid(ttl, `"ttl" applies only to the table on the right of a join: here a row stays until it is replaced or `+
+			`deleted`)
 		return t
 	}
 	if !p.Object(n, form, "key", "envelope", "insert_only") {
@@ -46,7 +47,8 @@ func (p *parser) table(n *Node) *Table {
 	for _, e := range list {
 		field, ok := p.FieldOrExpr(e)
 		if ok && enveloped && field.Expr != "" {
-			p.Invalid(e, `with "envelope" a key is a path, so that it can also be read from the row before a change`)
+			p.Invalid(e, `with "envelope", a key must be a field path, so that it can also be read from the row before a `+
+				`change`)
 		}
 		if ok {
 			t.Key = append(t.Key, field)
@@ -63,11 +65,11 @@ func (p *parser) insertOnly(s Source) Source {
 		return s
 	}
 	if flag.Kind != codecs.Bool || !flag.Value.Bool() {
-		p.Invalid(flag, `"insert_only" is true; without it a record replaces the one with its key`)
+		p.Invalid(flag, `"insert_only" must be true; leave it out to let a record replace the row with its key`)
 	}
 	for _, m := range table.given() {
 		if m.Name != "insert_only" {
-			p.Invalid(m, `%q has no meaning with "insert_only": each record is a row of its own, and stays for ever`, m.Name)
+			p.Invalid(m, `%q has no meaning with "insert_only": each record is a separate row, and is never removed`, m.Name)
 		}
 	}
 	s = p.staged(s)
@@ -83,10 +85,10 @@ func (p *parser) tableJoin(join, table *Node, right *Source) {
 			`add "table": {"key": "id"} here for the newest row of each key, or "emit": "changes" to a stage with windows`,
 			right.From[0].Name)
 	} else if right.Table == nil && right.At != nil {
-		p.Invalid(right.At, `the left side is a table, so this one has to be a table too: add "table": true. `+
-			`A stream is joined to a table as its left side, and the table says {"ttl": "30d"}`)
+		p.Invalid(right.At, `the left side is a table, so this one has to be a table too: add "table": true. To join a `+
+			`stream to a table, put the stream on the left, and give the right side "table": {"ttl": "30d"}`)
 	}
-	p.refuse(join, `for tables: their rows count until they are replaced or deleted`, "window", "dedupe_once",
+	p.refuse(join, `for tables: their rows stay until they are replaced or deleted`, "window", "dedupe_once",
 		"allowed_lateness")
 }
 
@@ -108,13 +110,13 @@ func (p *parser) ofTables() {
 			p.checkTable(source)
 		}
 	}
-	p.refuse(root, `for a table: a row counts until it is replaced or deleted`, "ttl", "allowed_lateness")
+	p.refuse(root, `for a table: a row stays until it is replaced or deleted`, "ttl", "allowed_lateness")
 	if n := root.Member("window"); n != nil {
-		p.Invalid(n, `rows of a table have no event time, by which windows go: group by a time in the row, as `+
+		p.Invalid(n, `windows need event times, which the rows of a table do not have: group by a time in the row, as in `+
 			`"group_by": [{"day": "date(created)"}]`)
 	}
 	if n := root.Member("emit"); n != nil && n.Kind == codecs.String && n.Value.Str == "final" {
-		p.Invalid(n, `the rows of a table are never final: "emit" is "changes", or {"changes": {"every": "1s"}}`)
+		p.Invalid(n, `the rows of a table are never final: "emit" must be "changes", or {"changes": {"every": "1s"}}`)
 	}
 	for _, step := range p.env.Steps {
 		if step.Unchanging == "" {
@@ -126,7 +128,7 @@ func (p *parser) ofTables() {
 		}
 		for _, n := range at {
 			if n != nil {
-				p.Invalid(n, `%q cannot follow a table, whose rows change: %s`, step.Name, step.Unchanging)
+				p.Invalid(n, `%q cannot be used on a table, whose rows change: %s`, step.Name, step.Unchanging)
 			}
 		}
 	}
@@ -134,9 +136,9 @@ func (p *parser) ofTables() {
 
 // checkTable refuses the members that a topic cannot have if it is a table.
 func (p *parser) checkTable(s *Source) {
-	p.refuse(s.At, `for a table: a row counts until it is replaced or deleted`, timeMembers...)
+	p.refuse(s.At, `for a table: a row stays until it is replaced or deleted`, timeMembers...)
 	if start := s.At.Member("start"); start != nil && s.Start.Kind != StartEarliest {
-		p.Invalid(start, `a table is read from its first record on: rows that have not changed since would be missing`)
+		p.Invalid(start, `a table must be read from its first record, or older rows would be missing: remove "start"`)
 	}
 }
 
@@ -144,7 +146,7 @@ func (p *parser) checkTable(s *Source) {
 func (p *parser) keyInJoin(s *Source) {
 	for _, f := range s.Table.Key {
 		if p.spec.Join != nil && f.Expr != "" && f.Expr != "key()" {
-			p.Invalid(f.At, `in a join the key of a table is a path or key()`)
+			p.Invalid(f.At, `in a join, the key of a table must be a field path or key()`)
 		}
 	}
 }

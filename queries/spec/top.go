@@ -46,7 +46,7 @@ func (q *Query) RankedWindow() *relation.Window {
 
 // top reads {"by", "n", "per", "offset", "ties"}. The members about groups and "select" have been read.
 func (p *parser) top(n *Node) {
-	const form = `"top" is an object like {"by": "-total", "n": 10}`
+	const form = `"top" must be an object like {"by": "-total", "n": 10}`
 	if n == nil {
 		return
 	}
@@ -61,25 +61,26 @@ func (p *parser) top(n *Node) {
 	}
 	by, count := n.Member("by"), n.Member("n")
 	if by == nil || count == nil {
-		p.Invalid(n, `%s: "by" is a field of the output rows, with - the greatest first, and "n" how many rows to keep`, form)
+		p.Invalid(n, `%s: "by" is a field of the output rows (with a leading - for descending order), and "n" is the `+
+			`number of rows to keep`, form)
 		return
 	}
 	p.topBy(by)
 	t.N = int(count.Value.Int())
 	if count.Kind != codecs.Int || count.Value.Int() < 1 || count.Value.Int() > maxTop {
-		p.Invalid(count, `"n" is an integer from 1 to %d`, maxTop)
+		p.Invalid(count, `"n" must be an integer from 1 to %d`, maxTop)
 	}
 	p.topPer(n.Member("per"))
 	offset, ties := n.Member("offset"), n.Member("ties")
 	t.Ties = p.Flag(ties)
 	if offset != nil {
 		if t.Offset = int(offset.Value.Int()); offset.Kind != codecs.Int || t.Offset < 0 {
-			p.Invalid(offset, `"offset" is the number of rows to skip, from 0`)
+			p.Invalid(offset, `"offset" must be a non-negative integer, the number of rows to skip`)
 		}
 	}
 	if (t.Offset > 0 || t.Ties) && !p.at.grouped() && !s.overTables() && !s.readsUnknown() {
-		p.Invalid(cmp.Or(offset, ties), `"offset" and "ties" are for groups and tables: group the rows of the stream, or `+
-			`add "table" to the source`)
+		p.Invalid(cmp.Or(offset, ties), `"offset" and "ties" apply only to groups and tables: group the rows of the `+
+			`stream, or add "table" to the source`)
 	}
 }
 
@@ -88,7 +89,7 @@ func (p *parser) topBy(n *Node) {
 	if n.Kind == codecs.Array {
 		list = n.Children
 		if len(list) == 0 || len(list) > MaxGroupBy {
-			p.Invalid(n, `"by" is a field of the output rows, or a list of 1 to %d, like ["-total", "name"]`, MaxGroupBy)
+			p.Invalid(n, `"by" must be a field of the output rows, or a list of 1 to %d, like ["-total", "name"]`, MaxGroupBy)
 			return
 		}
 	}
@@ -108,7 +109,7 @@ func (p *Reader) refuseDesc(n *Node) (refused bool) {
 	text := n.Value.Str
 	end := max(0, len(text)-len(" desc"))
 	if refused = strings.EqualFold(text[end:], " desc"); refused {
-		p.Invalid(n, `the greatest first is written "-%s"`, text[:end])
+		p.Invalid(n, `for descending order, write "-%s"`, text[:end])
 	}
 	return refused
 }
@@ -120,7 +121,7 @@ func (p *parser) topPer(n *Node) {
 	case n.Kind == codecs.String:
 		t.Per = []Field{p.outputField(n.Value.Str, n)}
 	case n.Kind != codecs.Array:
-		p.Invalid(n, `"per" is a list of fields of the output rows, like ["country"]`)
+		p.Invalid(n, `"per" must be a list of fields of the output rows, like ["country"]`)
 	default:
 		for _, m := range n.Children {
 			if text, ok := p.Text(m); ok {
@@ -153,7 +154,7 @@ func (p *parser) rankedRows() {
 	case at.window != nil && w == nil:
 		p.rankedWindows(emit)
 	case emit != nil && emit.Value.Str == "final":
-		p.Invalid(emit, `the first rows change until the stream ends, so they are never final: leave "emit" out, or rank `+
+		p.Invalid(emit, `the top rows change until the stream ends, so they are never final: remove "emit", or rank `+
 			`the rows of tumbling or hopping windows`)
 	default:
 		s.Changes = true
@@ -166,11 +167,11 @@ func (p *parser) rankedWindows(emit *Node) {
 	s := p.spec
 	switch w := s.Top.Window; {
 	case w != nil && w.SessionMs > 0:
-		p.Invalid(p.at.window, `sessions are those of groups: add "group_by" or "aggregate" to rank the sessions, or rank `+
+		p.Invalid(p.at.window, `session windows need groups: add "group_by" or "aggregate" to rank the sessions, or rank `+
 			`these rows in windows like {"tumbling": "1h"}`)
 	case s.Changes:
-		p.Invalid(emit, `without groups, the first rows of a window are written when it closes: leave "emit" out, or leave `+
-			`"window" out for the first rows so far`)
+		p.Invalid(emit, `without groups, the top rows of a window are written when it closes: remove "emit", or remove `+
+			`"window" to get the top rows so far`)
 	}
 	s.Changes = false
 }

@@ -57,7 +57,8 @@ func (p *Reader) Type(n *Node) *codecs.Type {
 		}
 		return t
 	}
-	p.Invalid(n, `a type is a name like "float", an array with one type like ["text"], or an object like {"x": "int"}`)
+	p.Invalid(n, `a type must be a name like "float", an array with one type like ["text"], or an object like {"x": `+
+		`"int"}`)
 	return codecs.UnknownType()
 }
 
@@ -78,9 +79,9 @@ func (p *Reader) scalarType(n *Node) *codecs.Type {
 		p.Invalid(n, `"decimal(10,2)" has 10 digits, of which 2 are after the point; a decimal has from 1 to %d digits`,
 			maxDeclaredDigits)
 	case otherTypeNames[name] != "":
-		p.Invalid(n, "there is no type %q, did you mean %q?", n.Value.Str, otherTypeNames[name])
+		p.Invalid(n, "unknown type %q, did you mean %q?", n.Value.Str, otherTypeNames[name])
 	default:
-		p.Invalid(n, "there is no type %s%s", codecs.Excerpt(n.Value.Str),
+		p.Invalid(n, "unknown type %s%s", codecs.Excerpt(n.Value.Str),
 			suggest.OneOf(name, slices.Sorted(maps.Keys(scalarTypes))))
 	}
 	return codecs.UnknownType()

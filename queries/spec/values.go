@@ -35,7 +35,7 @@ func (p *parser) values(n *Node, s *Source) {
 
 // constantRows reads a list of objects. It returns nil after a problem.
 func (p *parser) constantRows(n *Node) *Values {
-	const form = `"values" is a list of rows with fields, like [{"code": "JFK", "city": "New York"}]`
+	const form = `"values" must be a list of rows with fields, like [{"code": "JFK", "city": "New York"}]`
 	v, columns := &Values{}, map[string]int{}
 	for _, row := range n.Children {
 		if n.Kind != codecs.Array || row.Kind != codecs.Object || row.written("") != nil {
@@ -52,7 +52,8 @@ func (p *parser) constantRows(n *Node) *Values {
 		p.Invalid(n, form)
 		return nil
 	} else if len(v.Members) > MaxSelect || len(v.Members)*len(n.Children) > maxValues {
-		p.Invalid(n, `"values" has at most %d members, and %d rows times members: put more in a topic`, MaxSelect, maxValues)
+		p.Invalid(n, `"values" can have at most %d fields, and %d values in all: put larger data in a topic`,
+			MaxSelect, maxValues)
 		return nil
 	}
 	for _, row := range n.Children {

@@ -275,7 +275,7 @@ func (l *level) subscripts(a *ast.A_Indirection) *scalar.Expr {
 		case n.GetString_() != nil && e.Type.Is(sqltype.Record):
 			e = at.check(scalar.Field(e, n.GetString_().Sval))
 		case index == nil:
-			at.unsupported("a field of a composite value", "A member of jsonb is read as x->>'name'.")
+			at.unsupported("a field of a composite value", "Read a field of jsonb with x->>'name'.")
 		case index.IsSlice:
 			e = at.call("[:]", e, bound(index.Lidx, int64(e.Type.FirstSubscript())), bound(index.Uidx, math.MaxInt32))
 		case e.Type.Array:

@@ -112,7 +112,7 @@ func (l *level) qualified(path []string, at place) ([]field, *level) {
 		}
 	}
 	if matching(l.names.fields, table) != nil {
-		err = err.WithHint("A member of a jsonb column is read as %s->>'%s'.", table, path[len(path)-1])
+		err = err.WithHint("Read a field of a jsonb column with %s->>'%s'.", table, path[len(path)-1])
 	} else if known != nil {
 		err = err.WithHint("This part of the statement can name %s.", listOf(known))
 	}

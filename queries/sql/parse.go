@@ -30,7 +30,7 @@ func ParseSelect(text string) (*Select, error) {
 	var found *Select
 	for piece := range sqltext.Split(text) {
 		if found != nil {
-			return nil, sqlstate.At(sqlstate.Errorf(sqlstate.SyntaxError, "a query has only one statement").
+			return nil, sqlstate.At(sqlstate.Errorf(sqlstate.SyntaxError, "a query can have only one statement").
 				WithHint("Name intermediate results with WITH."), piece.Offset)
 		}
 		node, err := parseTree(strings.Repeat(" ", piece.Offset) + piece.Text)

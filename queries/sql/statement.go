@@ -187,7 +187,7 @@ func insteadOfStatement(node *ast.Node) string {
 	case *ast.Node_TransactionStmt:
 		return "Leave it out: there are no transactions, and each statement takes effect by itself."
 	case *ast.Node_RenameStmt, *ast.Node_AlterObjectSchemaStmt:
-		return "A name is also that of a topic or of a field in its records. Change a view with CREATE OR REPLACE, or " +
+		return "The name also identifies a topic or a field in its records. Change a view with CREATE OR REPLACE, or " +
 			"give a table and its columns other names in a view."
 	case *ast.Node_MergeStmt:
 		return "Write INSERT … ON CONFLICT, or UPDATE … FROM."

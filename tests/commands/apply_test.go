@@ -141,7 +141,7 @@ func TestRefusedDefinitions(t *testing.T) {
 		{"queries/q.json", "{\n,}", "DIR/queries/q.json:2: ", false},
 		{"topics/raw.json", `{"partitions": 1}`, "their number cannot be reduced", false},
 		{"topics/raw.json", `{"key_hash": "crc32"}`, "cannot be changed", false},
-		{"topics/raw.json", `{"ttl": 1}`, `unknown member "ttl"`, false},
+		{"topics/raw.json", `{"ttl": 1}`, `unknown field "ttl"`, false},
 		{"topics/raw.json", `{"ttl_ms": 60000, "kafka": {"typo": "1"}}`, "it is not known", false},
 		{"subjects/s.json", `{"versions": [{"schema": "{"}]}`, `version 1 of subject "s"`, false},
 		{"topics/raw.json", `{"ttl_ms": 59000}`, "for a shorter time", true},

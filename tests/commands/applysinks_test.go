@@ -137,8 +137,8 @@ func TestApplyFromNow(t *testing.T) {
 
 		d.write(path, "", "q.sql", view("SELECT max(v) AS v FROM heat"))
 		d.want(1, "Nothing has been changed. To rebuild", "apply", "DIR")
-		d.want(1, "cannot apply from now on", "apply", "DIR", "--from-now")
-		d.want(4, "is computed again", "diff", "DIR", "--from-now", "--allow-loss")
+		d.want(1, "cannot be applied to new records only", "apply", "DIR", "--from-now")
+		d.want(4, "is recomputed", "diff", "DIR", "--from-now", "--allow-loss")
 		d.want(0, "", "sql", "CREATE VIEW above AS SELECT v FROM hot")
 		d.write("q.sql", view("SELECT v AS other FROM heat WHERE v > 80"))
 		d.want(1, `would break view "above"`, "apply", "DIR", "--from-now", "--allow-loss")

@@ -81,11 +81,11 @@ func TestDiffNamesStoppedViews(t *testing.T) {
 	d.await("TABLE reader", "sum\n2\n")
 	diff := func() string { return leat(t, "", d.environment, "diff", d.dir).err }
 	for _, c := range []struct{ migration, warning string }{
-		{"alter table t rename a to z", `"renamed" in a.sql no longer fits`},
+		{"alter table t rename a to z", `"renamed" in a.sql no longer matches its input`},
 		{"insert into t values (2)", `query "reader" is stale`},
-		{"alter table t drop b", `"dropped" in a.sql no longer fits`},
-		{"alter table t alter c type text", `"retyped" in a.sql no longer fits`},
-		{"alter type mood rename value 'glad' to 'happy'", `"relabeled" in a.sql no longer fits`},
+		{"alter table t drop b", `"dropped" in a.sql no longer matches its input`},
+		{"alter table t alter c type text", `"retyped" in a.sql no longer matches its input`},
+		{"alter type mood rename value 'glad' to 'happy'", `"relabeled" in a.sql no longer matches its input`},
 		{"drop table u", `stopped following table "pg.u"`},
 	} {
 		migrate(c.migration)
@@ -96,9 +96,9 @@ func TestDiffNamesStoppedViews(t *testing.T) {
 			return nil
 		})
 	}
-	d.want(0, `"renamed" in a.sql no longer fits`, "apply", "DIR")
+	d.want(0, `"renamed" in a.sql no longer matches its input`, "apply", "DIR")
 	d.write("a.sql", strings.NewReplacer("(a)", "(z)", "(b)", "id", "(c)", "(c::int)", "glad", "happy").Replace(views))
-	if got := diff(); strings.Contains(got, "no longer fits") || strings.Contains(got, "is stale") {
+	if got := diff(); strings.Contains(got, "no longer matches its input") || strings.Contains(got, "is stale") {
 		t.Errorf("diff of the corrected files prints %s", got)
 	}
 	d.want(0, "applied 5", "apply", "DIR")

@@ -106,7 +106,7 @@ func TestApplySchemaFiles(t *testing.T) {
 		{"subjects/x.avsc", "{", "cannot be applied: subjects/x.avsc:1: ", 0},
 		{"subjects/lib/money.proto", "", `imports "money.proto", which is not in the folder`, 0},
 		{"subjects/lib/money.proto", `import "orders-value.proto";`, "import each other", 0},
-		{"subjects/orders-value.avsc", user, "is defined in", 1},
+		{"subjects/orders-value.avsc", user, "is also defined in", 1},
 		{"subjects/lib/unused.proto", money, "no schema imports it", 0},
 		{"topics/users.jsonc", `{"partitions": 2}`, "because topics/users.json defines", 0},
 		{"topics/x.yaml", "partitions: 2", `"topics/x.yaml" is left out`, 0},

@@ -320,7 +320,7 @@ func checkComputedModels(t *testing.T, p *dbtProject) {
 	p.write(t, "models/flip.sql", live)
 	p.write(t, "models/timed.sql", live)
 	p.write(t, "models/strict.sql", strings.Replace(timed, "'table'", "'materialized_view'", 1))
-	p.wantPrinted(t, "run --select timed flip taken strict", false, "is a table", "MODEL+", "present time", "ERROR=3")
+	p.wantPrinted(t, "run --select timed flip taken strict", false, "is a table", "MODEL+", "current time", "ERROR=3")
 	p.wantRows(t, kinds, "[[flip m]]")
 	p.wantRows(t, `SELECT * FROM mart.reader, mart.timed__dbt_computed`, "[[7 2]]")
 }

@@ -138,7 +138,7 @@ func TestMessagesOfSources(t *testing.T) {
 	n.expect("/queries/preview", `{"name":"p","source":{"topic":"e","message":"Line"}}`, `[{"n":3}]`, `"filtered":3`)
 	n.query(`"sql":"SELECT * FROM e","tables":{"e":{"message":"shop.Order"}}`, orders)
 	n.query(`"source":{"topic":"e","message":"Ordre"}`, `/source/message`, `did you mean`)
-	n.query(`"source":{"topic":"e","message":"Order","format":"json"}`, `goes with the formats`)
+	n.query(`"source":{"topic":"e","message":"Order","format":"json"}`, `applies only to the formats`)
 	n.query(`"source":{"topic":"json","message":"Order"}`, `no schema has the message`)
 	n.query(`"source":{"topic":"e"},"filter":"record_type() == 'shop.Order'"`, orders)
 	n.query(`"join":{"left":{"topic":"e","message":"Order"},"right":{"topic":"e","message":"Refund"},

@@ -127,7 +127,7 @@ func TestStoredQueriesThatATokenCannotCreate(t *testing.T) {
 	n.want(rootToken, "POST /queries", pricesSpec("hr.q", ""), `"ok":true`)
 	n.want(rootToken, "POST /sql", `CREATE VIEW shop.v AS TABLE shop.prices;
 		CREATE MATERIALIZED VIEW shop.m WITH (sink.postgres = 'hr', sink.table = 't') AS TABLE shop.v`, `"ok":true`)
-	const resent = "the query has this spec already"
+	const resent = "the query already has this spec"
 	for _, c := range [][3]string{
 		{"GET /queries/shop.q", "", `"state":"running"`},
 		{"POST /queries", pricesSpec("shop.q", sink), resent},

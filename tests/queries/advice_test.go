@@ -126,7 +126,7 @@ func TestAdviceForTimesInText(t *testing.T) {
 				message = m.firstFailure()
 				m.must(m.Changes.Delete)
 			}
-			members = strings.NewReplacer("<", remedyIn(t, message, `; (\w+\()x\) makes`)[0], ">", ")").Replace(members)
+			members = strings.NewReplacer("<", remedyIn(t, message, `; (\w+\()x\) converts`)[0], ">", ")").Replace(members)
 			if strings.Contains(message, `"time_zone"`) {
 				members = strings.Replace(members, `"until"`, `"time_zone":"UTC","until"`, 1)
 			}
@@ -312,7 +312,7 @@ func TestNoNeedlessWarnings(t *testing.T) {
 		const in = `"source":{"topic":"in","until":"end"},"select":{"k":"k"},`
 		s.wantRowsWithoutWarnings(in+`"unnest":{"path":"list","as":"e"},"filter":"k == e"`, `{"k":"a"}`)
 		s.wantRowsWithoutWarnings(in+`"lag":{"by":["k"],"values":{"previous":"k"},"within":"1d"},"filter":"k == previous"`, `{"k":"a"}`)
-		remedyIn(t, s.diagnostics(named("q", in+`"filter":"k == a"`)), "text is written 'a'")
+		remedyIn(t, s.diagnostics(named("q", in+`"filter":"k == a"`)), "for a text, write 'a'")
 	})
 }
 
@@ -358,7 +358,7 @@ func TestOnlyTheCauseIsReported(t *testing.T) {
 			}
 			return with + fmt.Sprintf(`},"source":{"query":"s%d"}`, stages-1)
 		}
-		wantOnly(named("q", chain(table, 66)), "more than 64: make some of them a query of their own")
+		wantOnly(named("q", chain(table, 66)), "more than 64: move some of them to a separate query")
 		m.create(named("w", chain(table, 3)))
 		m.wantRowsWithoutWarnings(chain(`{"query":"w"}`, 64), `{"id":1}`)
 	})

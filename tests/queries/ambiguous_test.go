@@ -13,8 +13,8 @@ func TestHyphenatedFieldNames(t *testing.T) {
 	t.Parallel()
 	m := previewManager(querytest.Bus(t, []string{`{"host-name":"web","host":5,"name":3,"a":{"x-y":1},"Date Time":"x","items":[{"sku":1}]}`}))
 	for text, want := range map[string]string{
-		`host-name`:            `host-name is a difference in an expression, and the records of topic "in" have a field of that name: it is written ["host-name"]`,
-		`a.x-y > 1`:            `it is written a["x-y"]`,
+		`host-name`:            `host-name is a difference in an expression, but the records of topic "in" have a field of that name: to read it, write ["host-name"]`,
+		`a.x-y > 1`:            `to read it, write a["x-y"]`,
 		"`host-name`":          `is a string in an expression`,
 		`'host-name' == 'web'`: `is a string in an expression`,
 		`host - name`:          "",
@@ -27,7 +27,7 @@ func TestHyphenatedFieldNames(t *testing.T) {
 		`record.name`:          `did you mean name?`,
 		`name.length > 2`:      `did you mean len(name)?`,
 		`host == 5 and b`:      "",
-		`name == Ada`:          `text is written 'Ada'`,
+		`name == Ada`:          `for a text, write 'Ada'`,
 		`price * amount`:       `none of the fields that the query reads; they have ["Date Time"], a, host, ["host-name"], items, name`,
 		`any(items, sku == 1)`: `have no field sku; did you mean .sku, for the elements of items?`,
 		`sum(items, .sku)`:     "",
@@ -58,23 +58,23 @@ func TestMistakenUnits(t *testing.T) {
 		`"ttl":86400,"aggregate":{"n":"count()"},"emit":"changes"`: `"ttl": 86400 is in milliseconds`,
 		`"window":{"session":1500},"aggregate":{"n":"count()"}`:    "",
 
-		`"select":{"d":"date(s)"}`:                                 `date(s) reads milliseconds since 1970, and s seems to be seconds in the records of topic "in"; int(s) * 1000 are`,
-		`"filter":"HOUR(us) > 5"`:                                  `hour(us) reads milliseconds since 1970, and us seems to be microseconds`,
+		`"select":{"d":"date(s)"}`:                                 `date(s) reads milliseconds since 1970, but s seems to be seconds in the records of topic "in"; int(s) * 1000 converts`,
+		`"filter":"HOUR(us) > 5"`:                                  `hour(us) reads milliseconds since 1970, but us seems to be microseconds`,
 		`"select":{"d":"date(ms) + string(s)"}`:                    "",
 		`"filter":"at > '2024-03-05 14:00:00'"`:                    `compares texts, and topic "in" has times like "2024-03-05T14:07:00.5Z"`,
 		`"filter":"at >= '2024-03-05T14:00:00+01:00'"`:             `compares texts`,
 		`"filter":"at >= '2024-03-05T14:00:00Z'"`:                  "",
 		`"filter":"at >= '2024-03-05'"`:                            "",
 		`"filter":[{"field":"at","op":"eq","value":"2024-03-05"}]`: `compares texts`,
-		`"filter":"code == 500"`: `code == 500 compares with int, and code is string in the records of topic "in" that were ` +
-			`looked at; write the number in quotes, or compare float(code)`,
-		`"filter":"x != '1' or at == 'b'"`:                  `x != "1" compares with string, and x is int`,
-		`"filter":"code in [500, 404.5]"`:                   `compares with number, and code is string`,
+		`"filter":"code == 500"`: `code == 500 compares with int, but code is string in the sampled records of topic "in"; ` +
+			`write the number in quotes, or compare float(code)`,
+		`"filter":"x != '1' or at == 'b'"`:                  `x != "1" compares with string, but x is int`,
+		`"filter":"code in [500, 404.5]"`:                   `compares with number, but code is string`,
 		`"filter":"code > 400"`:                             `compare float(code)`,
 		`"filter":[{"field":"code","op":"eq","value":500}]`: `compare float(code)`,
 		`"filter":"code in [500, '500'] and x > 0.5 and none == 1 and x != nil and x in [nil] and code == '1'"`: "",
 		`"select":{"r":"bytes/s"}`:         `bytes/s is a quotient in an expression`,
-		`"select":{"r":"app.k8s.io/name"}`: `it is written app.k8s["io/name"]`,
+		`"select":{"r":"app.k8s.io/name"}`: `to read it, write app.k8s["io/name"]`,
 	} {
 		warnings, err := m.Changes.Validate(t.Context(), []byte(`{"name":"q","source":{"topic":"in","until":"end"},`+rest+`}`))
 		if err != nil || want == "" && len(warnings) > 0 || want != "" && (len(warnings) != 1 || !strings.Contains(warnings[0], want)) {

@@ -30,7 +30,7 @@ func TestSemantics04Budget(t *testing.T) {
 			querytest.Append(t, b, 0, fmt.Sprintf(`{"t":%d,"k":"key-%d"}`, 13+i/1000, i))
 		}
 		s := m.status("q")
-		if s.State != "failed" || !strings.Contains(s.Error, "bytes of state, more than the 100000 it may hold") {
+		if s.State != "failed" || !strings.Contains(s.Error, "bytes of state, more than its limit of 100000") {
 			t.Errorf("beyond the budget: %+v", s)
 		}
 		m.wantResults(firstRow)
@@ -113,7 +113,7 @@ func TestSemantics04NodeBudget(t *testing.T) {
 		}
 		fill("other", 5000)
 		second := m.status("second")
-		if second.State != "failed" || !strings.Contains(second.Error, "together more than the 400000 that all may hold") {
+		if second.State != "failed" || !strings.Contains(second.Error, "together more than the node's limit of 400000") {
 			t.Errorf("the second: %+v", second)
 		}
 		if err := b.Append("in", 0, []byte(`{"t":11,"k":"a"}`)); err != nil { // closes the window

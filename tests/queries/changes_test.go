@@ -95,7 +95,7 @@ func TestSemantics04MaxStateBytes(t *testing.T) {
 			synctest.Wait()
 		}
 		s := m.status("q")
-		if s.State != "failed" || !strings.Contains(s.Error, "more than the 100000 it may hold") || s.StateBytes > 100_000 || s.Rows.In != s.Rows.Used {
+		if s.State != "failed" || !strings.Contains(s.Error, "more than its limit of 100000") || s.StateBytes > 100_000 || s.Rows.In != s.Rows.Used {
 			t.Errorf("status %+v", s)
 		}
 		if other := m.status("other"); other.State != "running" || other.Rows.In != 5001 {

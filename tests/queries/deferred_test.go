@@ -103,7 +103,7 @@ func TestDeferredStateProtectsRecords(t *testing.T) {
 			time.Sleep(30 * 24 * time.Hour)
 		}
 		m.must(m.Changes.Pause)
-		if s := m.status("q"); !strings.Contains(fmt.Sprint(s.Warnings), `no records of "in"`) {
+		if s := m.status("q"); !strings.Contains(fmt.Sprint(s.Warnings), `these records of "in"`) {
 			t.Errorf("warnings %q", s.Warnings)
 		}
 		m.must(m.Changes.Resume)

@@ -300,7 +300,7 @@ func TestAdviceForJoinOfOldRecords(t *testing.T) {
 		s.create(named("q", join))
 		s.wantAdvice(`"emit": "changes"`)
 		s.mustRebuild(named("q", join+`,"emit":"changes"`))
-		s.wantAdvice("no partner for 1 row")
+		s.wantAdvice("no match for 1 row")
 		s.send("other", -3_600_000)
 		s.wantAt(0, 1)
 		s.wantAdvice("has read all records")

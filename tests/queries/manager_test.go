@@ -309,7 +309,7 @@ func TestManagerFailsWithItsSource(t *testing.T) {
 		}
 		m.stop()
 		m = startManager(t, b, "two")
-		if s := m.status("q"); s.State != "failed" || !strings.Contains(s.Error, "another one") {
+		if s := m.status("q"); s.State != "failed" || !strings.Contains(s.Error, "created again") {
 			t.Errorf("status with a new topic of the name: %+v", s)
 		}
 		m.stop()

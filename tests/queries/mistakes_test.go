@@ -52,8 +52,8 @@ func TestWarningsAboutValues(t *testing.T) {
 		groups + `{"x":"avg(sum(list, # * n))"}`:                  "",
 		groups + `{"x":"last(list)"},"select":{"y":"sum(x)"}`:     "",
 		groups + `{"x":"collect(f)"},"having":"sum(x) > 1"`:       "",
-		`"source":` + in + `,"select":{"y":"sum(n)"}`:             `goes into "aggregate"`,
-		streams + `[["n","n"]]},"select":{"y":"sum(right.n)"}`:    `goes into "aggregate"`,
+		`"source":` + in + `,"select":{"y":"sum(n)"}`:             `put the aggregate in "aggregate"`,
+		streams + `[["n","n"]]},"select":{"y":"sum(right.n)"}`:    `put the aggregate in "aggregate"`,
 		streams + `[["n","n"]]},"select":{"y":"sum(right.list)"}`: "",
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -47,7 +47,7 @@ func TestPassedValuesInParquet(t *testing.T) {
 func TestWarningsOfTruncatedTimes(t *testing.T) {
 	t.Parallel()
 	const grouped = `"source":{"topic":"in"},"window":{"tumbling":"1h"},`
-	const inGroups, inResults = `at" are cut to milliseconds in group`, ` are cut to milliseconds in the results`
+	const inGroups, inResults = `at" are truncated to milliseconds in group`, ` are truncated to milliseconds in the results`
 	synctest.Test(t, func(t *testing.T) {
 		s := newPassScene(t, codecs.FormatAvro, avroRecordOf(tripFields))
 		s.create(`{"name":"w","source":{"topic":"in"}}`)
@@ -68,7 +68,7 @@ func TestWarningsOfTruncatedTimes(t *testing.T) {
 			{`"sql":"SELECT at FROM \"in\""`, ``},
 		} {
 			got := s.warningsOf(fmt.Sprintf(`{"name":"q%d",%s,"sink":{"topic":"o%[1]d","format":"avro","keep_types":true}}`, i, c[0]))
-			if !strings.Contains(got, c[1]) || strings.Contains(got, "are cut") != (c[1] != "") {
+			if !strings.Contains(got, c[1]) || strings.Contains(got, "are truncated") != (c[1] != "") {
 				t.Errorf("%s: %s", c, got)
 			}
 		}

@@ -132,7 +132,7 @@ func TestDigitsInJSONBOfSource(t *testing.T) {
 
 // TestStateThatDoesNotFitItsPlan gives views the plans that they would get if a rule did not depend on the version.
 func TestStateThatDoesNotFitItsPlan(t *testing.T) {
-	const misfit = "does not fit its plan (%s"
+	const misfit = "does not match its plan (%s"
 	const advice = "PUT /queries/q?state=rebuild"
 	wantMisfit := func(s *sourceScene, cause string) {
 		s.t.Helper()
@@ -148,14 +148,14 @@ func TestStateThatDoesNotFitItsPlan(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			withViewOfPlanner(t, 1, c.statement, func(s *sourceScene) {
 				s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = sql.PlannerVersion })
-				wantMisfit(s, "the state ")
+				wantMisfit(s, "the saved state ")
 				s.wantTable("q", c.before...)
 			})
 		})
 	}
 	for from, cause := range map[string]string{
 		"others JOIN orders USING (id)": `source 1 is topic "orders" in the state, and "others" in the plan`,
-		"others":                        "the state is that of 2 sources, and the plan has 1",
+		"others":                        "the saved state has 2 sources, but the plan has 1",
 	} {
 		t.Run(from, func(t *testing.T) {
 			withOrders(t, func(t *testing.T, s *sourceScene) {

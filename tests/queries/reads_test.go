@@ -304,7 +304,7 @@ func TestReaderAndTrimmedResults(t *testing.T) {
 		wantFirst(t, b, "$results/1", 20, 40)
 		m.create(named("q", fromW))
 		_, warnings, _, err := m.Changes.Create(t.Context(), []byte(named("rest", `"source":{"query":"stream"}`)))
-		if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], `first results of query "stream" have been trimmed`) {
+		if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], `first results of query "stream" have been deleted`) {
 			t.Errorf("the reader of a stream: %q, %v", warnings, err)
 		}
 		querytest.WantRows(t, "at the start", m.tableOf("q"), m.tableOf("w")...)

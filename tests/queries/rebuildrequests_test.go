@@ -75,7 +75,7 @@ func TestRequestsDuringRebuild(t *testing.T) {
 			} else if after.Rebuild.ID == before.Rebuild.ID {
 				got = "continues"
 			}
-			says := slices.ContainsFunc(warnings, change.SaysNotRebuilt) || strings.Contains(strings.Join(warnings, ""), "has ended")
+			says := slices.ContainsFunc(warnings, change.SaysNotRebuilt) || strings.Contains(strings.Join(warnings, ""), "has cancelled")
 			if got != c.want || says != (got == "ended") {
 				t.Errorf("%s: the rebuild is %q, want %q; warnings %q", name, got, c.want, warnings)
 			}

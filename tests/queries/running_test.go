@@ -108,7 +108,7 @@ func TestSemantics04RunningGroups(t *testing.T) {
 			querytest.Append(t, b, 0, rows...)
 			synctest.Wait()
 		}
-		if s := m.status("q"); s.State != "failed" || !strings.Contains(s.Error, "more than the 300000 it may hold") {
+		if s := m.status("q"); s.State != "failed" || !strings.Contains(s.Error, "more than its limit of 300000") {
 			t.Errorf("status %+v", s)
 		}
 		if s := m.status("ends"); s.State != "running" || s.Rows.Used != 20_000 || s.StateBytes > 200_000 {

@@ -167,8 +167,8 @@ func TestSampleKeepsTheKindOfAColumn(t *testing.T) {
 func TestFoldersWithoutAValue(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ members, sink, created, running string }{
-		{`}`, `"partition_by":"country"`, `"partition_by" of the sink names country, which the records of topic "in" that ` +
-			`were looked at do not have; did you mean Country?`, `if you mean "Country"`},
+		{`}`, `"partition_by":"country"`, `"partition_by" of the sink names country, which the sampled records of topic "in" ` +
+			`do not have; did you mean Country?`, `if you mean "Country"`},
 		{`}`, `"partition_by":"country","format":"ndjson"`, "did you mean Country?", `if you mean "Country"`},
 		{`}`, `"partition_by":["region"]`, "names region", `as with region ?? 'none'`},
 		{`},"select":{"id":"id","region":"region ?? 'none'"}`, `"partition_by":"region"`, "", ""},

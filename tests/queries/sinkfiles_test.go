@@ -244,7 +244,7 @@ func TestFileSinkMistakes(t *testing.T) {
 			`"files":"lake","columns":{"day":"double"}`:            `did you mean "float"`,
 			`"files":"lake","columns":{"day":["dat"]}`:             `did you mean "date"`,
 			`"files":"lake","columns":{"day":"decimal(39,2)"}`:     "from 1 to 38 digits",
-			`"files":"lake","columns":{"day":[]}`:                  "a type is a name",
+			`"files":"lake","columns":{"day":[]}`:                  "a type must be a name",
 			`"files":"lake","columns":["day"]`:                     "has to map output fields to types",
 			`"files":"lake","format":"ndjson","columns":{}`:        "applies only to Parquet and CSV",
 			`"files":"lake","key":"day"`:                           `"key"`,

@@ -44,8 +44,8 @@ func TestSinkFormatSpecs(t *testing.T) {
 			"the schema R has no such field"},
 		{`{"topic":"o","format":"avro","schema":{"type":"record","name":"R","fields":[{"name":"k","type":"string"},{"name":"w","type":"int"},{"name":"x","type":"int"}]}}`,
 			"/sink/schema", fault.Unprocessable, `the schema R has the field "x" without a default`},
-		{`{"topic":"o","schema":"out-value"}`, "/sink/schema", fault.Invalid, "goes with the formats"},
-		{`{"kv":"ns","key":"k","format":"avro"}`, "/sink/format", fault.Invalid, "a namespace has JSON"},
+		{`{"topic":"o","schema":"out-value"}`, "/sink/schema", fault.Invalid, "applies only to the formats"},
+		{`{"kv":"ns","key":"k","format":"avro"}`, "/sink/format", fault.Invalid, "a namespace always stores JSON"},
 	} {
 		_, _, problems := names.Compile(t.Context(), []byte(`{"name":"q","source":{"topic":"in"},"select":{"k":"k","w":"w"},"sink":`+c.sink+`}`))
 		if c.pointer == "" && len(problems) > 0 || c.pointer != "" && (len(problems) == 0 || problems[0].Pointer != c.pointer || problems[0].Kind != c.kind || !strings.Contains(problems[0].Message, c.says)) {

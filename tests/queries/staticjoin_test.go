@@ -49,7 +49,7 @@ func TestStaticJoin(t *testing.T) {
 		m.wantRowsWithoutWarnings(fileJoin("", "")+`,"window":{"tumbling":"5ms"},"aggregate":{"n":"count()"}`,
 			`{"n":2,"window_start":-5,"window_end":0}`, `{"n":1,"window_start":0,"window_end":5}`)
 		remedyIn(t, m.diagnostics(named("q", fileJoin("", `,"type":"full"`))), "insert_only")
-		remedyIn(t, m.diagnostics(named("q", fileJoin(`,"table":{"key":"v"}`, ""))), `"key" has to name`)
+		remedyIn(t, m.diagnostics(named("q", fileJoin(`,"table":{"key":"v"}`, ""))), `"key" must name`)
 	})
 }
 

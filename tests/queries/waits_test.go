@@ -244,7 +244,7 @@ func TestSkippedRowsAreAWarning(t *testing.T) {
 		defer m.stop()
 		m.create(`{"name":"q","source":{"topic":"in"},"sink":{"kv":"ns","key":"k"}}`)
 		if w := m.status("q").Warnings; len(w) != 1 || !strings.Contains(w[0], "skipped 1 of its rows") ||
-			!strings.Contains(w[0], "k, which is in the key, is null") || !strings.Contains(w[0], "state=rebuild") {
+			!strings.Contains(w[0], "k is part of the key, and cannot be null") || !strings.Contains(w[0], "state=rebuild") {
 			t.Fatalf("warnings %q", w)
 		}
 		if _, err := m.rebuild(`{"name":"q","source":{"topic":"in"},"sink":{"kv":"ns","key":"i"}}`); err != nil {

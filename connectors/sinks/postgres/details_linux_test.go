@@ -52,7 +52,7 @@ func testDetails(t *testing.T, database *schema) {
 		names := plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: sink.Kinds{postgres.Kind}}
 		p, warnings, problems := names.Compile(t.Context(), fmt.Appendf(nil, `{"name":"q","source":{"topic":"in",
 			"schema":%q,"until":"end"},"sink":{"postgres":"warehouse","table":%q%s}}`, c.source, table, c.members))
-		if len(problems) > 0 || strings.Contains(fmt.Sprint(warnings), "are cut") != (c.want == at+rest) {
+		if len(problems) > 0 || strings.Contains(fmt.Sprint(warnings), "are truncated") != (c.want == at+rest) {
 			t.Fatal(c, warnings, problems)
 		}
 		sinktest.RunQuery(t, b, p, engine.Options{})

@@ -130,7 +130,7 @@ func (m *Browser) Browse(ctx context.Context, b Request) (Result, error) {
 	if s.found.Scanned == 0 { // it has waited all the time, and must not make the topic look empty
 		return Result{}, fault.New(fault.Unavailable, "overloaded", "The node was too busy to read any records; try again")
 	}
-	s.found.Warnings = append(s.found.Warnings, "time was up before all records were read, so some may be missing")
+	s.found.Warnings = append(s.found.Warnings, "reading timed out, so some records may be missing")
 	return s.found, nil
 }
 
@@ -199,7 +199,7 @@ func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 	if b.Filter != "" {
 		e, err := expr.Parse(b.Filter, fields)
 		if err == nil && e.Kinds().Excludes(expr.KindBool) {
-			err = fmt.Errorf("a filter is a condition, and this is %s", e.Kinds())
+			err = fmt.Errorf("a filter must be a condition, not %s", e.Kinds())
 		}
 		if err != nil {
 			return nil, fault.New(fault.Invalid, "invalid_parameter", "Parameter \"filter\": %v", err).With("parameter",

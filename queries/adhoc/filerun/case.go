@@ -91,7 +91,7 @@ func FindCases(paths []string, inputs map[string]string) ([]Case, error) {
 			}
 		}
 		if len(cases) == before {
-			return nil, fault.New(fault.NotFound, "not_found", "%s holds no specs, files that end in %s", path, specEnd)
+			return nil, fault.New(fault.NotFound, "not_found", "%s contains no specs (files that end in %s)", path, specEnd)
 		}
 	}
 	return cases, nil

@@ -33,7 +33,7 @@ func (c *Config) namespaces(needed []string) (held, error) {
 	for _, n := range c.Namespaces {
 		if !slices.Contains(needed, n.Name) {
 			return nil, fault.New(fault.Invalid, CodeInvalidInput,
-				"there is content for the namespace %q, which the query does not look up in", n.Name)
+				"content is given for namespace %q, which the query does not use", n.Name)
 		}
 		if read[n.Name] != nil {
 			return nil, fault.New(fault.Invalid, CodeInvalidInput, "namespace %q has two files", n.Name)
@@ -46,7 +46,7 @@ func (c *Config) namespaces(needed []string) (held, error) {
 	for _, name := range needed {
 		if read[name] == nil {
 			return nil, fault.New(fault.Invalid, CodeInvalidInput,
-				"there is no content for the namespace %q, which the query looks up in", name)
+				"no content is given for namespace %q, which the query uses", name)
 		}
 	}
 	return read, nil

@@ -28,10 +28,10 @@ func TestLookupOverFiles(t *testing.T) {
 		want, err  string
 	}{
 		{spec, []Namespace{good}, `{"a":{"name":"Kennedy"}}` + "\n" + `{"a":null}` + "\n", ""},
-		{spec, nil, "", `there is no content for the namespace "airports"`},
-		{spec, []Namespace{good, namespace("others", "")}, "", `namespace "others", which the query does not look up in`},
+		{spec, nil, "", `no content is given for namespace "airports"`},
+		{spec, []Namespace{good, namespace("others", "")}, "", `namespace "others", which the query does not use`},
 		{spec, []Namespace{good, good}, "", "has two files"},
-		{`{"name":"q","source":{"topic":"in"}}`, []Namespace{good}, "", "does not look up in"},
+		{`{"name":"q","source":{"topic":"in"}}`, []Namespace{good}, "", "does not use"},
 		{spec, []Namespace{namespace("airports", `{"key":"JFK","value":1}`+"\n"+`{"key":"JFK"}`)}, "", "line 2 is not like"},
 		{spec, []Namespace{namespace("airports", `{"key":null,"value":1}`)}, "", "line 1 is not like"},
 		{`{"name":"q","source":{"topic":"in"},"lookup":{"kv":"n","key":"len(o)","as":"a"},"select":{"a":"a"}}`,

@@ -254,7 +254,7 @@ func (c *Config) inputs(read []string, named fileTopics) (map[string]Input, erro
 		if input.Topic == "" {
 			if n := len(unique(read)); n > 1 {
 				return nil, fault.New(fault.Invalid, CodeInvalidInput,
-					"the query reads %d topics: say which one each input is of", n)
+					"the query reads %d topics: name the topic of each input", n)
 			}
 			input.Topic = read[0]
 		}

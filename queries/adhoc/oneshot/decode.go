@@ -43,7 +43,7 @@ func (p parser) decode(n *spec.Node, s *Source) {
 	case p.formats == nil:
 		p.Unsupported(d, `decoding of binary records`)
 	case f.Schema == "":
-		p.Invalid(d, `member "schema_text" is missing`)
+		p.Invalid(d, `field "schema_text" is missing`)
 	default:
 		s.format, s.schema, s.message = f, d.Member("schema_text"), d.Member("message")
 	}

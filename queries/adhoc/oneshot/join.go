@@ -62,7 +62,7 @@ func ParseJoin(ctx context.Context, body []byte, formats Decoders) (*Join, spec.
 	if on := p.of(root, "on", codecs.Object); on != nil {
 		p.keys(on, &j.sides, &names)
 	} else if root.Member("on") == nil {
-		p.Invalid(root, `member "on" is missing: {"left_key", "right_key"}`)
+		p.Invalid(root, `field "on" is missing: {"left_key", "right_key"}`)
 	}
 	j.span = maxTime
 	if w := p.of(root, "window", codecs.Object); w != nil {

@@ -84,7 +84,8 @@ func (in *joinInput) reload(ctx context.Context, side int) error {
 	})
 	if err == nil && len(wanted) > 0 {
 		return fault.New(fault.Unavailable, "overloaded",
-			"the node has too little memory to keep the records of this join, and some were deleted meanwhile; try again")
+			"the node has too little memory to keep the records of this join, and some of them were deleted while it ran; "+
+				"try again")
 	}
 	return err
 }

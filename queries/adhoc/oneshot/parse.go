@@ -109,7 +109,7 @@ func (p parser) source(root *spec.Node, name string, names *expr.Fields) Source 
 	n := p.of(root, name, codecs.Object)
 	if n == nil {
 		if root.Member(name) == nil {
-			p.Invalid(root, "member %q is missing", name)
+			p.Invalid(root, "field %q is missing", name)
 		}
 		return s
 	}

@@ -104,7 +104,7 @@ func ParseQuery(ctx context.Context, body []byte, formats Decoders) (*Query, spe
 		return nil, problems
 	}
 	if err := q.settle(filter, p.values); err != nil {
-		panic("a checked query does not compile: " + err.Error())
+		panic("compile a validated query: " + err.Error())
 	}
 	return q, nil
 }
@@ -193,7 +193,7 @@ func (p parser) aggregates(q *Query, list *spec.Node, names *expr.Fields) {
 			continue
 		}
 		if taken[a.Name] || a.Name == "" || a.Name == "count" && (a.Fn != "count" || a.Arg != nil) {
-			p.Invalid(n, "%q cannot be the name of this aggregate: it is taken or empty", a.Name)
+			p.Invalid(n, "an aggregate cannot be named %q: the name is empty or already in use", a.Name)
 			continue
 		}
 		taken[a.Name] = true

@@ -133,7 +133,7 @@ func changeOptions(d *sqltable.Definition, change sql.TableChange) error {
 func (e *execution) replaceTable(ctx context.Context, name string, edit func(*sqltable.Definition) error) error {
 	declare := func(present *sqltable.Definition) (*sqltable.Definition, error) {
 		if present == nil || present.Kind != sqltable.Declared {
-			return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "table %q has just been dropped", name)
+			return nil, sqlstate.Errorf(sqlstate.UndefinedTable, "table %q was dropped while the statement ran", name)
 		}
 		if err := e.administer(name, present.Topic); err != nil {
 			return nil, err

@@ -197,7 +197,7 @@ func TestShowCreateRecreates(t *testing.T) {
 		}
 	}
 	n.produce("in", nil, `{"n":1}`)
-	n.want(`SHOW CREATE TABLE "in"`, "in|CREATE TABLE \"in\" (\n  n bigint\n); no CREATE TABLE has declared this topic…")
+	n.want(`SHOW CREATE TABLE "in"`, "in|CREATE TABLE \"in\" (\n  n bigint\n); this topic was not declared with CREATE TABLE…")
 	n.want(`SHOW CREATE VIEW s`, "42809 at s")
 	n.want(`SHOW CREATE TABLE missing`, "42P01 at missing")
 	n.want(`SHOW CREATE TABLE s, v`, "42601 at SHOW")

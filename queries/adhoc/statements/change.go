@@ -269,7 +269,7 @@ func (w *writer) copyFrom(ctx context.Context, s *sql.CopyFrom) error {
 	}
 	data := cmp.Or(s.Data, w.CopyData)
 	if data == "" && w.Settings == nil {
-		w.notify(`COPY has got no rows: they begin on the line after its semicolon, and end at a line \. or with the text`)
+		w.notify(`COPY received no rows: put them on the lines after its semicolon, up to a line \. or the end of the text`)
 	}
 	r := copytext.NewReader(s.Format, data)
 	for last := !s.Format.Header; !last && err == nil; {

@@ -217,7 +217,7 @@ func (e *execution) resolveNames(ctx context.Context, d *sqltable.Definition, re
 	}
 	if d.Bindings != nil && sqlcatalog.IsTooLarge(d) {
 		d.Bindings = nil
-		e.warn(`view "` + d.Name + `" is too large to store what its names refer to, so a new column in its tables may ` +
+		e.warn(`view "` + d.Name + `" is too large to store its column references, so a new column in its tables may ` +
 			"change its meaning; qualify its column names, and list columns instead of *")
 	}
 	if !replace {
@@ -368,7 +368,7 @@ func specOf(c *sql.CreateView, fullName, text string) (body []byte, shift int, e
 	for _, name := range slices.Sorted(maps.Keys(c.Options.Members)) {
 		value, err := codecs.MarshalJSON(c.Options.Members[name])
 		if name == "name" || name == "sql" {
-			return nil, 0, errOption(c.Options, name, "the statement gives it already")
+			return nil, 0, errOption(c.Options, name, "the statement already sets it")
 		} else if err != nil {
 			return nil, 0, errOption(c.Options, name, err.Error())
 		}

@@ -108,8 +108,8 @@ func (e *execution) awaitSwitch(ctx context.Context, names []string) (err error)
 		return cmp.Or(err, ctx.Err())
 	}
 	return sqlstate.Errorf(sqlstate.QueryCanceled, "the change is stored, but the rebuild of %s has not finished within %v",
-		listed(names), e.Timeout).WithHint(`It continues, and the view has its earlier rows until then. `+
-		`Repeat the statement to wait again; %s has the progress.`, howto.ShowQuery.For(names[0]))
+		listed(names), e.Timeout).WithHint(`It continues, and the view returns its old rows until then. Repeat the `+
+		`statement to wait again; %s shows the progress.`, howto.ShowQuery.For(names[0]))
 }
 
 // createIndex only checks that the table exists.

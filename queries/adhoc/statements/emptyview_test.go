@@ -31,7 +31,7 @@ func TestEmptyViewsGetAdviceThatWorks(t *testing.T) {
 			INSERT INTO s VALUES ('1999-01-05 09:10Z'), ('1999-01-05 09:20Z');` + windows,
 			"has no records with an event time", "ALTER TABLE s SET (idle_timeout = '5s')"},
 		{"late", table + `INSERT INTO s VALUES ('1999-01-05 09:10Z'), ('1999-01-05 09:01Z'), ('1999-01-05 09:02Z');` +
-			windows, "2 of 3 rows came too late", "ALTER TABLE s SET (max_out_of_orderness = '1h')"},
+			windows, "2 of 3 rows arrived too late", "ALTER TABLE s SET (max_out_of_orderness = '1h')"},
 		{"wrong clock", table + `INSERT INTO s VALUES ('2090-01-05'), ('1999-01-05'), ('1999-01-06');` + windows,
 			"a record from the future", "ALTER TABLE s SET (max_ahead = '5m', max_out_of_orderness = '5m')"},
 		{"start", `CREATE TABLE shop."S" (v int) WITH (start = 'latest'); INSERT INTO shop."S" VALUES (1);

@@ -137,7 +137,7 @@ func otherKindAdvice(verb string, kind sql.ObjectKind) string {
 	case "ALTER":
 		return fmt.Sprintf("Write CREATE OR REPLACE %s.", kind)
 	case "REFRESH":
-		return "Leave out the statement: a table or a view always has the present rows."
+		return "Leave out the statement: a table or a view is always up to date."
 	}
 	return fmt.Sprintf("Write %s %s.", verb, kind)
 }

@@ -122,7 +122,7 @@ func TestSchemas(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.want(`DROP SCHEMA IF EXISTS missing, shop CASCADE`, `DROP SCHEMA; schema "missing" does not exist, skipping; `+
-		`drop cascades to view "v"; drop cascades to materialized view "shop.m"; drop cascades to table "shop.t"; DROP removes…`)
+		`drop cascades to view "v"; drop cascades to materialized view "shop.m"; drop cascades to table "shop.t"; DROP does not remove…`)
 	n.want(`SELECT table_name FROM information_schema.tables WHERE table_schema !~ '_' ORDER BY 1`, "in; raw; shopping")
 }
 

@@ -57,7 +57,7 @@ func TestRowsOfCSV(t *testing.T) {
 	n.want(`UPDATE t SET id = 10 WHERE double = 2; DELETE FROM t WHERE id = 2; TABLE total`, "26")
 	n.want(`ALTER TABLE t ADD note text`, "0A000…")
 	for record, reason := range map[string]string{
-		`4;a`: "cells in the CSV is 2", `4;"a;;;`: "line break", "4;\xff;;;": "UTF-8", `4;;;{;`: "jsonb", "4;;;;\n5;;;;": "more than one",
+		`4;a`: "the CSV record has 2", `4;"a;;;`: "line break", "4;\xff;;;": "UTF-8", `4;;;{;`: "jsonb", "4;;;;\n5;;;;": "more than one",
 	} {
 		n.produce("t", []byte("4"), record)
 		n.wantNamed(Request{SQL: `TABLE t`}, reason)
@@ -140,7 +140,7 @@ func TestLookupNamesItsBadRecord(t *testing.T) {
 	n.want(`CREATE TABLE t (id int PRIMARY KEY, ms int); INSERT INTO t VALUES (1, 5), (2, 1)`, "INSERT 0 2")
 	n.produce("t", []byte("3"), `{"id":3,"ms":"fast"}`)
 	for _, statement := range []string{`SELECT ms FROM t WHERE id IN (2, 3)`, `SELECT sum(ms) FROM t WHERE id = 3`} {
-		n.wantNamed(Request{SQL: statement}, `topic "t", partition 0, at offset 2.`, "replaces it")
+		n.wantNamed(Request{SQL: statement}, `topic "t", partition 0, at offset 2.`, "To replace it")
 	}
 }
 
@@ -153,7 +153,7 @@ func TestReplacedBadRecord(t *testing.T) {
 	for _, bad := range []string{`{"id":2,"ms":"fast"}`, `not JSON`} {
 		n.produce("t", []byte("2"), bad)
 		for _, statement := range statements {
-			n.wantNamed(Request{SQL: statement}, "at offset", "replaces it")
+			n.wantNamed(Request{SQL: statement}, "at offset", "To replace it")
 		}
 		n.produce("t", []byte("2"), `{"id":2,"ms":7}`)
 		for i, want := range []string{"12", "12", "7"} {

@@ -251,7 +251,7 @@ func TestDependentKeepsTheLimitsOfItsCreator(t *testing.T) {
 	n.wantOf(Request{SQL: `CREATE MATERIALIZED VIEW shop.m AS SELECT max(v) FROM shop.v`, Guard: limitedCreator{}},
 		"CREATE MATERIALIZED VIEW")
 	n.wantRebuilt(`CREATE OR REPLACE VIEW shop.v AS TABLE shop.b`, "CREATE VIEW…", "shop.m")
-	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW shop.v AS TABLE pay`}, "the token that has created it does not cover")
+	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW shop.v AS TABLE pay`}, "the token that created it does not cover")
 	if err := n.manager.Changes.Restart(t.Context(), "shop.m"); err != nil {
 		t.Fatal(err)
 	}

@@ -64,7 +64,7 @@ func (x *Executor) RunSpec(ctx context.Context, r SpecRequest) (SpecSummary, err
 	})
 	switch {
 	case hasState(err, sqlstate.QueryCanceled) && !errors.Is(err, ErrCanceled):
-		err = sqlstate.Errorf(sqlstate.QueryCanceled, "the run has exceeded its timeout of %v", limits.Timeout).
+		err = sqlstate.Errorf(sqlstate.QueryCanceled, "the run timed out after %v", limits.Timeout).
 			WithHint("%s Or allow more time with %s.", BoundedQueryAdvice, howto.Timeout)
 	case hasState(err, sqlstate.OutOfMemory):
 		err = sqlstate.Errorf(sqlstate.OutOfMemory, "the run needs more memory than the node can spare, at most %d MiB",

@@ -73,7 +73,7 @@ func (e *execution) dropSchemas(ctx context.Context, c *sql.DropSchema) error {
 	for i := 0; i < len(schemas) && err == nil; i++ {
 		err = e.queries.Tables.DropSchema(ctx, schemas[i])
 		if left := e.tablesIn(ctx, schemas[i]); len(left) > 0 {
-			e.notify("DROP removes neither topics that CREATE TABLE has not made nor the tables of sources, so the schema " +
+			e.notify("DROP does not remove the tables of sources, or topics that CREATE TABLE did not create, so the schema " +
 				"keeps " + spec.QuotedList(left[:min(len(left), maxListed)]))
 		}
 	}

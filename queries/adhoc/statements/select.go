@@ -420,7 +420,7 @@ func (p *projection) evaluate(steps int) (bool, error) {
 	for i, size := 0, 0; i < len(p.outputs) && err == nil && holds.Bool(); i++ {
 		p.cells[i], err = p.outputs[i].Eval(&p.batch, 0)
 		if size += len(p.cells[i].Str); size > dataflow.MaxIndivisibleBytes {
-			return false, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a row has at most %d MiB",
+			return false, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a row can have at most %d MiB",
 				dataflow.MaxIndivisibleBytes>>20)
 		}
 	}

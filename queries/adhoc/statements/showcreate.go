@@ -76,7 +76,7 @@ func (e *execution) statementOfTopic(ctx context.Context, o sql.Object) (name, t
 		return "", "", sqlstate.Errorf(sqlstate.WrongObjectType, "%q belongs to a %s, and no statement creates it", d.Name,
 			d.Kind).WithHint(`information_schema.columns lists its columns, and %s the sources.`, howto.ListSources)
 	}
-	e.notify("no CREATE TABLE has declared this topic, so the statement has the columns of its schema or its newest records")
+	e.notify("this topic was not declared with CREATE TABLE, so the columns come from its schema or its newest records")
 	topic, _ := e.config.Log.Topic(d.Topic)
 	return d.Name, d.CreateTable(topic.Partitions), nil
 }
@@ -95,7 +95,7 @@ func (e *execution) statementOfQuery(ctx context.Context, name string) (string, 
 	text, _ := StatementOf(v)
 	if text == "" {
 		return "", sqlstate.Errorf(sqlstate.WrongObjectType, "query %q is not written in SQL", name).
-			WithHint("%s has its spec.", howto.ShowSpec.For(name))
+			WithHint("%s shows its spec.", howto.ShowSpec.For(name))
 	}
 	return text, nil
 }

@@ -60,7 +60,7 @@ func (e *execution) erase(ctx context.Context, table *sqltable.Definition) error
 	}
 	for _, p := range partitions {
 		if p.Delayed > 0 {
-			return sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was deleted, because an open transaction withholds "+
+			return sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was deleted, because an open transaction holds back "+
 				"records of %q", table.Name).
 				WithHint("Repeat the statement when the transaction has ended; %s shows it.", howto.ListTransactions)
 		}

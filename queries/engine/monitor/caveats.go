@@ -33,7 +33,7 @@ func LeftOut(query Subject, rows *checkpoint.RowCounts) (list []Caveat) {
 			list = append(list, Caveat{query.Name, message, what})
 		}
 	}
-	const await = "max_delay or max_out_of_orderness of a table or source says how long they are awaited"
+	const await = "max_delay or max_out_of_orderness of a table or source sets how long to wait for them"
 	add(rows.DeadLettered+rows.FailedPanes, "has left out rows with errors", showDead(query)+" shows them")
 	add(rows.Late, "has left out late rows", showLate(query)+" shows them, and "+await)
 	add(rows.LateWindows, "has left out late rows from some of their windows", await)

@@ -46,8 +46,8 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 	case p.Rows.Late > 0 && p.wrongClock() != nil:
 		return p.late(), true
 	case p.Rows.Out == 0 && newest >= leastSeconds && newest < mostSeconds:
-		return Wait{noRowsTimeUnit, fmt.Sprintf("event time has only reached %s, so the records seem to have seconds, "+
-			"and not milliseconds", spec.InstantText(newest)),
+		return Wait{noRowsTimeUnit, fmt.Sprintf("event time has only reached %s, so the records seem to use seconds "+
+			"instead of milliseconds", spec.InstantText(newest)),
 			p.AddToSource(source.Topic, advice.Set("event_time_unit", "s"))}, true
 	case slowest.Transaction != nil:
 		w = *slowest.Transaction
@@ -73,9 +73,9 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 
 // logTimeWait explains that rows need no further record to come out.
 func logTimeWait(source *plan.Source) Wait {
-	advice := "rows come by themselves when they are complete, because the watermark follows the clock"
+	advice := "no action is needed: rows are written when they are complete, because the watermark follows the clock"
 	if delay := source.WatermarkDelay(); delay > 0 {
-		advice += " at a distance of " + spec.FormatDuration(delay)
+		advice += " with a delay of " + spec.FormatDuration(delay)
 	}
 	return Wait{noRowsWatermark, "rows wait for the clock to pass the end of their windows", advice}
 }
@@ -90,7 +90,7 @@ func (p *Progress) needsIdleAdvance(topic string) Wait {
 		change = "run " + p.Alter(option, topic)
 	}
 	return Wait{noRowsWatermark, fmt.Sprintf("rows wait for a newer record in topic %q", topic),
-		"to let the clock move its event time on, " + change}
+		"to let event time advance with the clock, " + change}
 }
 
 // needsRemedy reports whether Progress.Remedy is the advice for a partition that holds the watermark. A query that has
@@ -147,7 +147,7 @@ func (p *Progress) needsNewerRecord(slowest *Partition, due dataflow.Time) Wait 
 	}
 	switch {
 	case !slices.ContainsFunc(sources, needsRecords):
-		w.Advice = fmt.Sprintf("the rows come by themselves, because event time goes on with the clock after %s without "+
+		w.Advice = fmt.Sprintf("no action is needed, because event time advances with the clock after %s without "+
 			"a record", spec.FormatDuration(slowest.Source.IdleTimeout))
 	case historic && p.IsSQL:
 		w.Advice = "add a newer row; if none will come, run " + closeAll(p.Subject, topics)
@@ -157,9 +157,9 @@ func (p *Progress) needsNewerRecord(slowest *Partition, due dataflow.Time) Wait 
 	case p.needsRemedy(slowest) || slices.ContainsFunc(sources, hasMaxDelay):
 		w.Advice = p.Remedy()
 	case p.IsSQL:
-		w.Advice = "add a newer row; to let the clock move event time on, run " + p.Alter(idle, topics...)
+		w.Advice = "add a newer row; to let event time advance with the clock, run " + p.Alter(idle, topics...)
 	default:
-		w.Advice = fmt.Sprintf("produce a newer record; to let the clock move event time on, add %s to %s with %s",
+		w.Advice = fmt.Sprintf("produce a newer record; to let event time advance with the clock, add %s to %s with %s",
 			p.Spell(idle...), where, p.Edit())
 	}
 	return w

@@ -50,7 +50,7 @@ func MirrorEffect(cause Wait) Wait {
 func CopyingCause(mirror bus.Topic) Wait {
 	name := mirror.Source()
 	return Wait{staleSourceBehind, fmt.Sprintf("source %q has yet to catch up with topic %q in Kafka", name, mirror.Name),
-		"it continues by itself; " + howto.ShowSource.For(name) + " has its lag"}
+		"it continues by itself; " + howto.ShowSource.For(name) + " shows its lag"}
 }
 
 // AwaitsMirror records that the job starts when a mirror has caught up; the zero Topic if that is over.

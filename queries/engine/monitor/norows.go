@@ -125,11 +125,11 @@ func NoRows(p *Progress) Wait {
 		return p.dropped()
 	}
 	if w := p.Plan.Window; w != nil && w.Running && w.TTLMs == 0 && !p.Plan.Changes && !p.Plan.Sources[0].UntilEnd {
-		return Wait{noRowsEmit, `the row of a group is written when the group ends, and without "window" or "ttl" none does`,
+		return Wait{noRowsEmit, `a group's row is written when the group ends, and without "window" or "ttl" no group ends`,
 			fmt.Sprintf("add %s to the query with %s", p.Spell(advice.Set("emit", "changes")), p.Rebuild())}
 	}
 	if rows.Out == 0 && p.Unmatched >= rows.Used && lag == 0 && p.Transaction == nil && p.Plan.HasOnlyInnerJoins() {
-		return Wait{noRowsFiltered, "the join has found no partner for " + counted(p.Unmatched, "row"),
+		return Wait{noRowsFiltered, "the join has found no match for " + counted(p.Unmatched, "row"),
 			"produce a record that matches, or correct the keys or the window of the join with " + p.Rebuild()}
 	}
 	if w, ok := p.eventTime(); ok {
@@ -142,7 +142,7 @@ func NoRows(p *Progress) Wait {
 		return *p.Transaction
 	case p.DueMs != nil && !p.Completed:
 		return Wait{noRowsDue, "the next row enters or leaves when now() is " + spec.InstantText(*p.DueMs),
-			"it needs no new record for that"}
+			"no new record is needed for that"}
 	case p.Plan.ChangesEveryMs > time.Second.Milliseconds() && !p.Completed:
 		return Wait{noRowsEmit, "the query writes its changes only every " + spec.FormatDuration(p.Plan.ChangesEveryMs),
 			fmt.Sprintf("wait, or shorten %s in %s with %s", p.OptionName("every"), p.OptionName("emit"), p.Edit())}
@@ -152,7 +152,7 @@ func NoRows(p *Progress) Wait {
 		return *p.Transaction
 	}
 	return p.orWriter(Wait{noRowsCaughtUp, "the query has read all records of " + p.topics(),
-		"new rows follow from new records"})
+		"new rows are written when new records arrive"})
 }
 
 const continuesItself = "it continues by itself"
@@ -255,7 +255,7 @@ func (p *Progress) allFailed() Wait {
 		message = fmt.Sprintf("the query has filtered out %s, and %s", counted(p.Rows.Filtered, "row"), message)
 	}
 	if reason := p.FirstFailure(); reason != "" {
-		message += ", the first because of: " + output.Truncate(reason, maxWaitErrorBytes)
+		message += "; the first error is: " + output.Truncate(reason, maxWaitErrorBytes)
 	}
 	return Wait{noRowsDead, message, showDead(p.Subject) + " shows the records; correct the query with " + p.Rebuild()}
 }
@@ -283,7 +283,7 @@ func (p *Progress) wrongClock() *Partition {
 }
 
 func (p *Progress) late() Wait {
-	message := fmt.Sprintf("%d of %s came too late", p.Rows.Late, counted(p.Rows.In, "row"))
+	message := fmt.Sprintf("%d of %s arrived too late", p.Rows.Late, counted(p.Rows.In, "row"))
 	if part := p.wrongClock(); part != nil {
 		return Wait{noRowsLate, fmt.Sprintf("%s, because a record from the future has moved the watermark of topic %q "+
 			"to %s", message, part.Source.Topic, spec.InstantText(int64(part.Watermark))),
@@ -300,7 +300,7 @@ func (p *Progress) late() Wait {
 		change = "wait at least that long for them, as with " +
 			p.Alter([]advice.Option{advice.Set("max_out_of_orderness", "1h")}, topics...)
 	}
-	return Wait{noRowsLate, message + ", because records with later event times were before them",
+	return Wait{noRowsLate, message + ", because records with later event times arrived before them",
 		showLate(p.Subject) + " shows how far they are behind; " + change + "; or " + p.RunOnce()}
 }
 

@@ -84,11 +84,11 @@ func (s Stale) WithoutDetails() *Stale {
 	if slices.Contains(bus.Reasons(), bus.Reason(s.Reason)) { // the message names only a shard
 		return &s
 	}
-	s.Query, s.Message = "", "the result does not follow its database at present"
+	s.Query, s.Message = "", "the result is currently not following its database"
 	if s.Reason == staleTransaction {
 		s.Message = "an open transaction holds back the newest records"
 	}
-	s.Advice = "the status of the query has the cause and the remedy; it needs a token with the scope query"
+	s.Advice = "the status of the query shows the cause and what to do; reading it needs a token with the scope query"
 	return &s
 }
 
@@ -112,7 +112,7 @@ func SourceCause(name string, p *source.Progress, now time.Time) Wait {
 		return Wait{staleSourcePaused, subject + " is paused", "run " + howto.ResumeSource.For(name)}
 	case p.State == source.Retrying:
 		return Wait{staleFailing, subject + " is failing" + detail(p.Error),
-			"remove the cause, and the source continues by itself; " + show + " has its status"}
+			"remove the cause, and the source continues by itself; " + show + " shows its status"}
 	case p.Cut.ClockMs == 0 || !isOld(p.LocalMs(p.Cut.ClockMs)):
 		return Wait{}
 	case p.State == source.Starting:
@@ -128,7 +128,7 @@ func SourceCause(name string, p *source.Progress, now time.Time) Wait {
 
 // UnreadableCause describes documents of a source or a query that this node cannot read.
 func UnreadableCause(err error) Wait {
-	return Wait{staleWaiting, "the progress of what the query reads is unknown: " + errorText(err), checkCluster}
+	return Wait{staleWaiting, "the progress of the query's input is unknown: " + errorText(err), checkCluster}
 }
 
 // TableCause says why a table is not part of the cut of its source, which it has left some time ago. It returns the
@@ -144,7 +144,7 @@ func TableCause(name, topic string, t *store.Table, left time.Duration) Wait {
 			"the query continues by itself; " + show + " says how much the source has yet to read"}
 	case t.State == store.Stopped:
 		return Wait{staleStopped, table + " has stopped" + detail(t.Reason),
-			show + " says what helps; the query then continues by itself"}
+			show + " says what to do; the query then continues by itself"}
 	}
 	return Wait{staleCopying, table + " is being copied" + detail(t.Reason),
 		"the query continues by itself; " + show + " says how far the copy is"}
@@ -179,7 +179,7 @@ func (r Report) BehindCause(query string) Wait {
 			return w.because(staleWaiting)
 		}
 	}
-	return Wait{staleBehind, "the query has yet to apply the changes since then",
+	return Wait{staleBehind, "the query has yet to apply the newest changes",
 		"it continues by itself; if its lag keeps growing, " + howto.ShowSteps.For(query) + " shows which step is slow"}
 }
 

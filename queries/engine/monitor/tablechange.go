@@ -21,6 +21,6 @@ func (m *Monitor) TablesHaveChanged() bool {
 func (m *Monitor) changeWait() Wait {
 	return Wait{
 		Reason: waitSource, Message: "the query keeps its last result, because " + m.activity.Cut.Change,
-		Advice: cmp.Or(m.changeAdvice, "it follows the change by itself if it can"),
+		Advice: cmp.Or(m.changeAdvice, "the query adapts to the change automatically if it can"),
 	}
 }

@@ -64,7 +64,7 @@ func holdWait(query Subject, h activity.Hold) Wait {
 	if h.Query != "" {
 		w.Message = fmt.Sprintf("rows wait for event time to pass, because the watermark of query %q does not move", h.Query)
 		w.Advice = howto.ShowQuery.For(h.Query) +
-			` says what holds it, and "max_delay" or "idle_timeout" there limits the wait`
+			` says what holds it back, and "max_delay" or "idle_timeout" there limits the wait`
 		return w
 	}
 	if h.Guided {
@@ -120,7 +120,8 @@ func sourceWait(c activity.CutWait, lasted time.Duration) (w Wait, ok bool) {
 	switch c.State {
 	case store.Following:
 		if c.PendingColumns != "" {
-			w.Message = fmt.Sprintf("the query writes nothing until all rows of %s show the change of these columns: %s",
+			w.Message = fmt.Sprintf("the query writes nothing until all rows of %s have been updated for these changed "+
+				"columns: %s",
 				table, output.Truncate(c.PendingColumns, maxWaitErrorBytes))
 			return w, true
 		}
@@ -129,7 +130,7 @@ func sourceWait(c activity.CutWait, lasted time.Duration) (w Wait, ok bool) {
 		return w, lasted >= partReportedAfter
 	case store.Stopped:
 		w.Message = "the query writes nothing, because " + table + " has stopped"
-		w.Advice = show + " says what helps; the query then continues by itself"
+		w.Advice = show + " says what to do; the query then continues by itself"
 	default:
 		w.Message = "the query writes nothing while " + table + " is being copied"
 	}
@@ -172,16 +173,16 @@ func lullWarning(
 		return "", false
 	}
 	text = fmt.Sprintf("all records have been read, and the last rows wait for event time to pass %s: a newer record "+
-		"moves it on; ", spec.InstantText(int64(l.Watermark)))
+		"advances it; ", spec.InstantText(int64(l.Watermark)))
 	if query.IsSQL && p != nil {
-		return text + fmt.Sprintf("after %s it goes on with the clock; if no more records will come, run %s",
+		return text + fmt.Sprintf("after %s it advances with the clock; if no more records will come, run %s",
 			query.Alter(idleOptions(l.Idle), streams(p)...), closeAll(query, streams(p))), true
 	}
 	advance := `"idle_advance": true`
 	if !l.Idle {
 		advance = `"idle_timeout" and ` + advance
 	}
-	return text + fmt.Sprintf(`with %s in each source it goes on with the clock (%s); if no more records will come, `+
+	return text + fmt.Sprintf(`with %s in each source it advances with the clock (%s); if no more records will come, `+
 		`"until": "end" closes all windows at once (%s)`, advance, query.Edit(), query.Rebuild()), true
 }
 
@@ -249,7 +250,7 @@ func writerWait(writer string) Wait {
 // StalledWait describes a query that has committed nothing for StallReportedAfter although it has work.
 func StalledWait(query string) Wait {
 	return Wait{waitStalled, "the query has work to do, but has committed nothing for more than a minute",
-		fmt.Sprintf(`%s; if all is well there, %s and %s start it again from its last epoch`,
+		fmt.Sprintf(`%s; if the cluster is healthy, %s and %s restart the query from its last commit`,
 			checkCluster, howto.PauseQuery.For(query), howto.ResumeQuery.For(query))}
 }
 

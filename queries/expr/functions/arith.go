@@ -112,7 +112,7 @@ func decimalOf(n decimal.Number) (codecs.Value, error) {
 	return codecs.DecimalValue(n), nil
 }
 
-var errDigits = fmt.Errorf("a decimal of more than %d digits, or of more than %d behind the point", decimal.MaxWhole,
+var errDigits = fmt.Errorf("the decimal has more than %d digits, or more than %d after the point", decimal.MaxWhole,
 	decimal.MaxDigits)
 
 // bigIntegers computes with integers if an operand or the result does not fit an int64.

@@ -93,7 +93,7 @@ func sum(l List) (codecs.Value, error) {
 	return total, nil
 }
 
-var errTooMany = fmt.Errorf("an array of more than %d bytes", MaxText)
+var errTooMany = fmt.Errorf("the array has more than %d bytes", MaxText)
 
 // arrayWriter makes the text of an array.
 type arrayWriter struct{ text []byte }
@@ -268,7 +268,7 @@ func sorted(l List) (codecs.Value, error) {
 	case way.Kind == codecs.String && way.Str == "desc":
 		sign = -1
 	case way.Kind != codecs.Missing && way.Str != "asc":
-		return way, fmt.Errorf(`the order is "asc" or "desc", not %s`, codecs.AppendJSON(nil, way))
+		return way, fmt.Errorf(`the order must be "asc" or "desc", not %s`, codecs.AppendJSON(nil, way))
 	}
 	k, err := keysOf(l)
 	if err != nil {

@@ -280,7 +280,7 @@ func geoDistance(args []codecs.Value) (codecs.Value, error) {
 		if f := v.AsFloat(); math.Abs(f) <= most {
 			at[i] = radians(f)
 		} else {
-			return v, fmt.Errorf("geo_distance() takes latitudes to 90 and longitudes to 180, not %v", f)
+			return v, fmt.Errorf("geo_distance() takes latitudes from -90 to 90 and longitudes from -180 to 180, not %v", f)
 		}
 	}
 	north, east := math.Sin((at[2]-at[0])/2), math.Sin((at[3]-at[1])/2)
@@ -294,7 +294,7 @@ func sign(x codecs.Value) (codecs.Value, error) {
 
 func squareRoot(x codecs.Value) (codecs.Value, error) {
 	if f := x.AsFloat(); f < 0 {
-		return x, fmt.Errorf("the square root of %v, a negative number", f)
+		return x, fmt.Errorf("cannot take the square root of the negative number %v", f)
 	}
 	return finite(math.Sqrt(x.AsFloat()))
 }

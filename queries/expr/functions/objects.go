@@ -134,7 +134,7 @@ func (w *objectWriter) value() (codecs.Value, error) {
 		}
 		text = append(codecs.AppendJSONString(text, name), ':')
 		if text = codecs.AppendElement(text, w.values[i]); len(text) > MaxText {
-			return codecs.Value{}, fmt.Errorf("an object of more than %d bytes", MaxText)
+			return codecs.Value{}, fmt.Errorf("the object has more than %d bytes", MaxText)
 		}
 	}
 	return codecs.ObjectValue(string(append(text, '}'))), nil
@@ -144,7 +144,7 @@ func objectOf(args []codecs.Value) (codecs.Value, error) {
 	var w objectWriter
 	for i := 0; i < len(args); i += 2 {
 		if args[i].Kind != codecs.String {
-			return args[i], fmt.Errorf("the name of a member is a string, not %s", args[i].Kind)
+			return args[i], fmt.Errorf("a field name must be a string, not %s", args[i].Kind)
 		}
 		w.add(args[i].Str, args[i+1])
 	}
@@ -264,7 +264,7 @@ func toJSON(x codecs.Value) (codecs.Value, error) {
 
 func fromJSON(s codecs.Value) (codecs.Value, error) {
 	if err := jsoncodec.Valid([]byte(s.Str)); err != nil {
-		return s, fmt.Errorf("%s is no JSON: %w", codecs.Excerpt(s.Str), err)
+		return s, fmt.Errorf("%s is not valid JSON: %w", codecs.Excerpt(s.Str), err)
 	}
 	switch plain := strings.TrimLeft(s.Str, " \t\r\n"); plain[0] {
 	case '[': // without white space, which may have another meaning within a value
@@ -295,7 +295,7 @@ func decoding(encoding string) One {
 	return func(s codecs.Value) (codecs.Value, error) {
 		v, err := toBytes(s, codecs.StringValue(encoding))
 		if err == nil && !utf8.ValidString(v.Str) {
-			err = fmt.Errorf("%s has no text in UTF-8; bytes(s, %q) decodes it", codecs.Excerpt(s.Str), encoding)
+			err = fmt.Errorf("%s does not decode to UTF-8 text; bytes(s, %q) decodes it", codecs.Excerpt(s.Str), encoding)
 		}
 		return codecs.StringValue(v.Str), err
 	}

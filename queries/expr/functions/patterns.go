@@ -94,7 +94,7 @@ func regexpReplace(c Call) (Prepared, error) {
 		}
 		group := replacement[at[0]+1 : at[1]]
 		if n, _ := strconv.Atoi(group); n > re.Groups() || len(references) > maxReferences {
-			return nil, fmt.Errorf("the replacement has a group %s, and the pattern %d groups", group, re.Groups())
+			return nil, fmt.Errorf("the replacement refers to group %s, but the pattern has %d groups", group, re.Groups())
 		}
 		template, from = template+"${"+group+"}", at[1]
 	}

@@ -29,7 +29,7 @@ func toDecimal(x, mark codecs.Value) (codecs.Value, error) {
 		}
 		return codecs.Value{}, fmt.Errorf("%s is not a decimal number%s", codecs.Excerpt(x.Str), TextHint(x))
 	case mark.Str != "," && mark.Str != ".":
-		return codecs.Value{}, fmt.Errorf(`the decimal mark is "," or ".", not %s`, codecs.Excerpt(mark.Str))
+		return codecs.Value{}, fmt.Errorf(`the decimal mark must be "," or ".", not %s`, codecs.Excerpt(mark.Str))
 	}
 	if n, ok := parsePrice(x.Str, mark.Str); ok {
 		return codecs.DecimalValue(n), nil
@@ -55,7 +55,7 @@ func TextHint(v codecs.Value) string {
 	case !IsTimeText(v):
 		return decimalHint(v.Str)
 	}
-	hint := "; epoch_ms(x) makes milliseconds of " + codecs.Excerpt(v.Str)
+	hint := "; epoch_ms(x) converts " + codecs.Excerpt(v.Str) + " to milliseconds"
 	if _, err := (codecs.Instants{}).Text(v.Str); lacksZone(err) {
 		hint += ` if the source has a "time_zone"`
 	}
@@ -74,7 +74,7 @@ func IsTimeText(v codecs.Value) bool {
 // decimalHint returns how to convert a string to a number; "" if it has none.
 func decimalHint(text string) string {
 	if _, ok := decimal.Parse(text); ok {
-		return "; decimal(x) makes a number of " + codecs.Excerpt(text)
+		return "; decimal(x) converts " + codecs.Excerpt(text) + " to a number"
 	}
 	if _, ok := (temporal.Type{Logical: codecs.LogicalInterval}).Read(codecs.StringValue(text)); ok && text[0] == 'P' {
 		return "; epoch_ms(x) is the length of an interval from a table in milliseconds"
@@ -87,11 +87,11 @@ func decimalHint(text string) string {
 func (a *Arg) Hint(v codecs.Value) string {
 	switch {
 	case a.Kinds&KindText != 0 && a.Kinds&KindNumber&^KindInt == 0 && v.IsNumber():
-		return "; string(x) makes a text of it"
+		return "; string(x) converts it to text"
 	case a.Kinds&KindText == 0 && a.Kinds&KindNumber != 0 && v.Kind == codecs.String:
 		return TextHint(v)
 	case a.Kinds&KindInt != 0 && v.Kind == codecs.Bool && !a.IsTime:
-		return "; x ? 1 : 0 makes a number of it"
+		return "; x ? 1 : 0 converts it to a number"
 	}
 	return ""
 }

@@ -111,7 +111,7 @@ func textFunction2(f func(s, t string) string) Two {
 	}
 }
 
-var errTooLong = fmt.Errorf("a string of more than %d bytes", MaxText)
+var errTooLong = fmt.Errorf("the string has more than %d bytes", MaxText)
 
 func replace(x, old, instead codecs.Value) (codecs.Value, error) {
 	n := strings.Count(x.Str, old.Str)
@@ -128,7 +128,7 @@ func repeat(x, times codecs.Value) (codecs.Value, error) {
 	n := times.Int()
 	switch {
 	case n < 0:
-		return codecs.Value{}, fmt.Errorf("repeat() takes a number from 0, not %d", n)
+		return codecs.Value{}, fmt.Errorf("repeat() takes a non-negative number, not %d", n)
 	case x.Str == "" || n == 0:
 		return codecs.StringValue(""), nil
 	case int64(len(x.Str)) > MaxText/n:
@@ -337,7 +337,7 @@ func substring(x, from, count codecs.Value) (codecs.Value, error) {
 		n = count.Int()
 	}
 	if n < 0 {
-		return codecs.Value{}, fmt.Errorf("substring() takes a length from 0, not %d", n)
+		return codecs.Value{}, fmt.Errorf("substring() takes a non-negative length, not %d", n)
 	}
 	if at < 0 {
 		at = max(0, at+int64(utf8.RuneCountInString(x.Str)))
@@ -354,7 +354,7 @@ func pad(name string, left bool) Three {
 			fill = codecs.StringValue(" ")
 		}
 		if length.Kind != codecs.Int || fill.Kind != codecs.String {
-			return codecs.Value{}, fmt.Errorf(`%s() takes a length and what to fill with, like %[1]s(s, 5, "0")`, name)
+			return codecs.Value{}, fmt.Errorf(`%s() takes a length and a fill text, like %[1]s(s, 5, "0")`, name)
 		}
 		missing := length.Int() - int64(utf8.RuneCountInString(x.Str))
 		switch {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	literalFormat = "a time format is a literal string, like \"yyyy-MM-dd HH:mm\""
+	literalFormat = "a time format must be a literal string, like \"yyyy-MM-dd HH:mm\""
 	formats       = "text in a [format](#time-formats) such as `\"dd.MM.yyyy HH:mm\"`, and back to milliseconds since 1970"
 )
 
@@ -70,14 +70,15 @@ func parseTime(c Call) (Prepared, error) {
 	case !p.HasDate() && in != nil && in.String() != "UTC":
 		c.Warn("the format has no date, so the result is milliseconds since midnight, and the zone does not change it")
 	case p.HasDate() && in == nil && c.Zone == nil && !p.HasZone():
-		return nil, errors.New(`the format has no time zone: name it last, like parse_time(s, "dd.MM.yyyy", "Europe/Berlin")`)
+		return nil, errors.New(`the format has no time zone: pass one as the last argument, like parse_time(s, ` +
+			`"dd.MM.yyyy", "Europe/Berlin")`)
 	}
 	in = cmp.Or(in, c.Zone)
 	return withFormat(c, func(s codecs.Value) (codecs.Value, error) {
 		ms, err := p.Parse(s.Str, in)
 		switch {
 		case errors.Is(err, timepattern.ErrMismatch):
-			return s, fmt.Errorf("%s is no time in the format %s", codecs.Excerpt(s.Str), c.Args[1].Str)
+			return s, fmt.Errorf("%s does not match the time format %s", codecs.Excerpt(s.Str), c.Args[1].Str)
 		case err != nil:
 			return s, fmt.Errorf("%s: %w", codecs.Excerpt(s.Str), err)
 		}

@@ -18,7 +18,7 @@ import (
 var (
 	moment = Arg{Name: "t", Kinds: KindTime, IsTime: true}
 	zone   = Arg{Name: "zone", Kinds: KindText, Optional: true,
-		Literal: `a time zone is a literal string, like "Europe/Berlin"`}
+		Literal: `a time zone must be a literal string, like "Europe/Berlin"`}
 	unit = Arg{Name: "unit", Kinds: KindText, Literal: aUnit}
 )
 
@@ -122,9 +122,9 @@ func (i instants) of(x codecs.Value) (codecs.Value, error) {
 	ms, err := codecs.Instants{Zone: i.read}.Of(x)
 	switch {
 	case lacksZone(err):
-		return codecs.Value{}, fmt.Errorf(`%w: "time_zone" of the source says which one is meant`, err)
+		return codecs.Value{}, fmt.Errorf(`%w: set "time_zone" in the source`, err)
 	case ms > dataflow.MaxEventTime && codecs.ApparentUnit(x) == codecs.Nanoseconds:
-		return codecs.Value{}, fmt.Errorf("%w; int(decimal(t) / 1000000) makes milliseconds of nanoseconds", ErrRange)
+		return codecs.Value{}, fmt.Errorf("%w; int(decimal(t) / 1000000) converts nanoseconds to milliseconds", ErrRange)
 	case err != nil:
 		no, _ := errors.AsType[*codecs.NoInstant](err)
 		return codecs.Value{}, fmt.Errorf("%w%s", err, no.Remedy())

@@ -46,7 +46,7 @@ func Compile(text string) (*Pattern, error) {
 		return nil, err
 	}
 	if n := len(program.Inst); n > maxProgram {
-		return nil, fmt.Errorf("the pattern takes %d instructions, more than %d", n, maxProgram)
+		return nil, fmt.Errorf("the pattern is too complex: it compiles to %d instructions, more than %d", n, maxProgram)
 	}
 	re, err := regexp.Compile(text)
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 )
 
 // errStateMismatch says that a query cannot keep its state after a change of its source tables.
-var errStateMismatch = fault.New(fault.Unprocessable, codeIncompatible, "its state or its sink does not fit the change")
+var errStateMismatch = fault.New(fault.Unprocessable, codeIncompatible, "its state or its sink is incompatible with "+
+	"the change")
 
 // adoptTables updates the newest version of q to the current definitions of its source tables, without a rebuild. old
 // is the plan of that version before the update. Both q and its downstream queries must be able to keep their state.
@@ -62,7 +63,7 @@ func (rb *rebuilder) adoptTables(
 func whyNotAdopted(refusal error) string {
 	f := fault.As(refusal)
 	if readers, _ := f.Detail["readers"].([]string); len(readers) > 0 {
-		return fmt.Sprintf("query %q, which depends on its results, does not fit the change", readers[0])
+		return fmt.Sprintf("query %q, which depends on its results, is incompatible with the change", readers[0])
 	}
 	return f.Message
 }

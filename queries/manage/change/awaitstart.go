@@ -26,8 +26,8 @@ func (s *Service) AwaitBegin(ctx context.Context, name string) spec.Warnings {
 	defer cancel()
 	for _, v := range q.Jobs() {
 		if v.Unreadable == nil && slices.ContainsFunc(v.Parsed.Topics(), startsAtLatest) && !s.awaitCheckpoint(ctx, v) {
-			return spec.Warnings{`the query has not begun yet, and "start": "latest" skips the records that are produced ` +
-				`until it has: wait until its status is "running"`}
+			return spec.Warnings{`the query has not started yet, and "start": "latest" skips the records that are produced ` +
+				`before it starts: wait until its status is "running"`}
 		}
 	}
 	return nil

@@ -187,7 +187,7 @@ func (c *compiler) checkRebuildsOfWriters(ctx context.Context, p *plan.Plan, bod
 		names.SQLTables = p.SQLPins().WithWriter(next)
 		if _, _, problems := names.Compile(ctx, body); len(problems) > 0 {
 			for k := range problems {
-				problems[k].Message += `; that holds for the new spec with which query "` + w.Name + `" is being rebuilt`
+				problems[k].Message += `; this applies to the new spec of query "` + w.Name + `", which is being rebuilt`
 			}
 			return problems.Fault()
 		}

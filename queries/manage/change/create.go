@@ -20,7 +20,7 @@ import (
 
 func errAnotherSpec(name string, differences []string) error {
 	return fault.New(fault.Conflict, "query_exists",
-		"there is a query %q with another spec: they differ at %s; %s replaces it and computes its rows again, "+
+		"query %q already exists with a different spec: they differ at %s; %s replaces it and computes its rows again, "+
 			"and %s keeps its rows if the change allows that",
 		name, strings.Join(differences, ", "), howto.RebuildWithSpec.For(name), howto.EditWithSpec.For(name)).
 		With("differences", differences)

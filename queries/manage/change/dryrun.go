@@ -61,7 +61,7 @@ func (t DryRun) ChangeTables(ctx context.Context, source string, newTables map[s
 	for _, dependent := range slices.Sorted(maps.Keys(after)) {
 		if before[dependent] == "" && err == nil {
 			err = sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot change source %q, because that would break %s",
-				source, after[dependent]).WithHint("First change it so that it fits both definitions, or drop it.")
+				source, after[dependent]).WithHint("First change it so that it works with both definitions, or drop it.")
 		}
 	}
 	if err != nil {

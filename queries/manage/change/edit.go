@@ -52,7 +52,7 @@ func (s *Service) Edit(
 		return "", nil, false, err
 	}
 	if ended {
-		warnings = append(warnings, "this edit has ended the rebuild of the query")
+		warnings = append(warnings, "this edit has cancelled the rebuild of the query")
 	}
 	return next.Name, append(warnings, oldRows...), existing, nil
 }
@@ -108,7 +108,7 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	}
 	if saved.Completed {
 		return fault.New(fault.Conflict, codeIncompatible,
-			"the query is completed and reads nothing more: %s runs it again", howto.RebuildWithSpec.For(q.Name))
+			"the query has completed and reads no more records: %s runs it again", howto.RebuildWithSpec.For(q.Name))
 	}
 	old, err := s.catalogue.Compile(ctx, q)
 	if err != nil {
@@ -129,7 +129,7 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	mayHoldChanges := saved.HoldsChanges() || old.ChangesEveryMs > 0
 	if bad := plan.Incompatible(old, next, mayHoldChanges); len(bad) > 0 {
 		return fault.New(fault.Conflict, codeIncompatible,
-			"the state of the query does not fit the new spec because of %s: %s computes it anew",
+			"the state of the query is incompatible with the new spec because of %s: %s recomputes it",
 			strings.Join(bad, ", "), howto.RebuildWithSpec.For(q.Name)).With("differences", bad)
 	}
 	if err := s.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {

@@ -43,7 +43,7 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e
 		c.txn.Puts = append(c.txn.Puts, readers.Puts...)
 		c.result.Warnings = append(c.result.Warnings, oldRowsWarning(q, q.WithEntry(e))...)
 	case requested && err == nil:
-		c.warn(fmt.Sprintf("the change cannot apply from now on, so %q is computed again", q.Name))
+		c.warn(fmt.Sprintf("the change cannot be applied to new records only, so %q is recomputed", q.Name))
 	}
 	return e, compatible, err
 }

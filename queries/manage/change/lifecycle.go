@@ -46,7 +46,7 @@ func (s *Service) waitPaused(ctx context.Context, name string, r *runner.Run) er
 			return nil
 		case <-changed:
 		case <-ctx.Done():
-			return fault.New(fault.Timeout, "unknown_outcome", "query %q is paused, and its job has not ended yet",
+			return fault.New(fault.Timeout, "unknown_outcome", "query %q is paused, but has not stopped yet",
 				name)
 		}
 	}
@@ -69,8 +69,9 @@ func (s *Service) ResumeWarnings(name string) spec.Warnings {
 	if err != nil || q.Paused || !slices.ContainsFunc(q.Jobs(), s.lacksRecords) {
 		return nil
 	}
-	return spec.Warnings{fmt.Sprintf(`nothing is resumed, because records were deleted before the query or its rebuild `+
-		`read them; to continue without them, run %s and %s`, howto.PauseQuery.For(name), howto.ResumeQuery.For(name))}
+	return spec.Warnings{fmt.Sprintf(`the query was not resumed, because records were deleted before the query or its `+
+		`rebuild read them; to continue without them, run %s and %s`,
+		howto.PauseQuery.For(name), howto.ResumeQuery.For(name))}
 }
 
 // mayRetry reports whether q has a failed job that is safe to retry. A retry is unsafe if a job of q failed because

@@ -32,7 +32,7 @@ func (c *cascade) brokenObstacle(dependent string, compileErr error) obstacle {
 	return obstacle{
 		err: sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot change %q, because that would break %s: %s",
 			c.change.Name, dependent, reason).
-			WithHint("First change %s so that it fits both definitions, or drop it.", dependent),
+			WithHint("First change %s so that it works with both definitions, or drop it.", dependent),
 		warning: fmt.Sprintf("%s does not work with the new definition of %q: %s", dependent, c.change.Name, reason),
 	}
 }
@@ -51,7 +51,7 @@ func (c *cascade) lossObstacle(q *catalogue.Query, loss string) obstacle {
 	case c.rootEditable:
 		alternative = fmt.Sprintf(" To apply the change to new records only, use %s.", howto.FromNow)
 	case c.change.FromNow == FromNowRequested:
-		alternative = " This change cannot apply from now on."
+		alternative = " This change cannot be applied to new records only."
 	}
 	return obstacle{
 		query: q.Name,

@@ -69,7 +69,7 @@ func (p *placer) shardFor(ctx context.Context, ignoredQuery string) (uint64, err
 	if named := requestedNode(ctx); named != "" {
 		if names := leaders.namesOf(ids); !slices.Contains(names, named) {
 			return 0, fault.New(fault.Conflict, "node_leads_no_shard", "node %.70q cannot run a query now, because it is not "+
-				"the leader of a shard; name %s instead", named, cmp.Or(spec.QuotedList(names), "no node")).
+				"the leader of a shard; choose %s instead", named, cmp.Or(spec.QuotedList(names), "no node")).
 				With("parameter", "node")
 		}
 		ids = leaders.bestShards(named, ids)
@@ -156,7 +156,7 @@ func (p *placer) notMovedWarning(ctx context.Context, q *catalogue.Query) spec.W
 	if p.onRequestedNode(ctx, q) {
 		return nil
 	}
-	return spec.Warnings{fmt.Sprintf(`the query exists, and stays on node %q: %s moves it`,
+	return spec.Warnings{fmt.Sprintf(`the query already exists, and stays on node %q: %s moves it`,
 		p.runner.UsualNodeOf(q.Shard), howto.MoveQuery.For(q.Name, requestedNode(ctx)))}
 }
 

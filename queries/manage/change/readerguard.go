@@ -147,13 +147,13 @@ func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catal
 	err := g.recompileDownstream(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {
 		old, err := g.catalogue.Compile(ctx, v)
 		if err == nil && !p.ReadsAlike(old) && !p.ContinuesWidened(old) {
-			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+
-				"fit the new spec, because other fields tell the rows apart: %s computes both anew",
+			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, is "+
+				"incompatible with the new spec, because the key of the rows changes: %s recomputes both",
 				v.Name, howto.RebuildWithSpec.For(edited.Name)).With("readers", []string{v.Name})
 		}
 		if err == nil && !p.ComparesAlike(old) {
-			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+
-				"fit the new spec, because a column changes from or to an enum or citext: %s computes both anew",
+			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, is "+
+				"incompatible with the new spec, because a column changes from or to an enum or citext: %s recomputes both",
 				v.Name, howto.RebuildWithSpec.For(edited.Name)).With("readers", []string{v.Name})
 		}
 		if len(entries) == 0 || entries[len(entries)-1].Name != v.Name {

@@ -20,7 +20,7 @@ import (
 func (s *Service) Rename(ctx context.Context, from, to string) error {
 	return s.catalogue.Alter(ctx, "rename", from, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if _, err := s.catalogue.Find(to); fault.KindOf(err) != fault.NotFound {
-			return true, cmp.Or[error](err, fault.New(fault.Conflict, "query_exists", "there is a query %q", to))
+			return true, cmp.Or[error](err, fault.New(fault.Conflict, "query_exists", "query %q already exists", to))
 		}
 		readers, err := s.catalogue.Readers(from)
 		if err = cmp.Or(err, authz.CheckQuery(ctx, q), authz.CheckName(ctx, to)); err != nil {

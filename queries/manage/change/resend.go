@@ -80,7 +80,7 @@ func (s *Service) handleResend(
 
 // refusalWarnings converts the compile error of a resent spec to warnings, one for each problem.
 func refusalWarnings(refusal error) (warnings spec.Warnings) {
-	const prefix = "the query has this spec already, but a new query with it would be refused: "
+	const prefix = "the query already has this spec, but a new query with it would be refused: "
 	if f := fault.As(refusal); f != nil {
 		problems, _ := f.Detail["problems"].([]spec.Problem)
 		for _, p := range problems {

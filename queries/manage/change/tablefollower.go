@@ -49,7 +49,7 @@ func (rb *rebuilder) followTables(ctx context.Context, q *catalogue.Query) (chan
 		advice = fmt.Sprintf(`its rebuild has failed, and %s says why: correct the %s with %s`,
 			howto.ShowQuery.For(q.Name), subject.Definition(), subject.Rebuild())
 	} else if v.Shard != q.Shard && rb.runner.Find(v.ID) == nil {
-		advice = fmt.Sprintf(`it is being rebuilt on another node, and %s says how that goes`, howto.ShowQuery.For(q.Name))
+		advice = fmt.Sprintf(`it is being rebuilt on another node, and %s shows the progress`, howto.ShowQuery.For(q.Name))
 	}
 	for _, v := range q.Jobs() {
 		if held := rb.blockedMonitor(v); held != nil {
@@ -82,7 +82,7 @@ func (rb *rebuilder) followChange(ctx context.Context, q, v *catalogue.Query) (a
 			return "", err
 		}
 	}
-	return fmt.Sprintf("undo that change, or adapt the %s with %s; the query does not follow by itself, because %s",
+	return fmt.Sprintf("undo that change, or adapt the %s with %s; the query does not adapt automatically, because %s",
 		subject.Definition(), subject.Rebuild(), obstacle), nil
 }
 

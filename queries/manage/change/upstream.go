@@ -45,12 +45,13 @@ func (o queryResolver) Writer(name, reader string) (*spec.Writer, error) {
 	}
 	if chain := o.catalogue.Chain(name, reader); chain != nil {
 		return nil, fault.New(fault.Invalid, spec.CodeInvalid,
-			`queries cannot read each other in a cycle, and here %s reads `+
+			`queries cannot read each other in a cycle, but %s reads `+
 				`%s: let one of them read a topic, or another query`, reader, strings.Join(chain, " reads "))
 	}
 	w, _, err := describe(o.ctx, o.catalogue, q)
 	if err != nil && !fault.Retryable(err) {
-		return nil, fault.New(fault.Invalid, spec.CodeInvalid, "query %q cannot be read, as it cannot run: %v", name, err)
+		return nil, fault.New(fault.Invalid, spec.CodeInvalid, "query %q cannot be read, because it cannot run: %v",
+			name, err)
 	}
 	return w, err
 }

@@ -52,7 +52,7 @@ func (pv *Previewer) OpenWindows(ctx context.Context, name string, limit int) (O
 		at = *at.SavedEpoch()
 		if at.StateBytes > status.MaxOpenBytes {
 			return OpenRows{}, fault.New(fault.Unprocessable, "state_too_large",
-				"query %q has %d bytes of state, too many to look into its open windows", name, at.StateBytes)
+				"query %q has too much state (%d bytes) to list its open windows", name, at.StateBytes)
 		}
 		rows, err := pv.flushWindows(ctx, q, compiled, &at, limit)
 		if err == nil {

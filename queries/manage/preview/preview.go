@@ -155,7 +155,7 @@ func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 		return Result{}, fmt.Errorf("preview query %q: %w", compiled.Name, err)
 	}
 	if truncated {
-		gaps = append(gaps, "time was up before all records were read, so some rows are missing")
+		gaps = append(gaps, "the preview timed out before all records were read, so some rows are missing")
 	}
 	if kept.full {
 		gaps = append(gaps, fmt.Sprintf("these are the first %s of %s rows", usertext.Thousands(int64(len(kept.rows))),

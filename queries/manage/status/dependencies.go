@@ -34,13 +34,13 @@ func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 			cause := failedRebuildCause(sr.topics, sr.docs, q, w, s.Rebuild.Error)
 			s.Warnings = append(slices.Clip(s.Warnings), cause.Message+"; "+cause.Advice)
 		case w.ID != q.Reads[i].ID:
-			text = "query %q, which it reads, has been rebuilt or restarted, so this query is rebuilt too; until that has " +
-				"caught up, its results stay as they are"
+			text = "query %q, which it reads, has been rebuilt or restarted, so this query is rebuilt too; until the " +
+				"rebuild has caught up, its results stay as they are"
 		case w.Paused:
-			text = `query %q, which it reads, is paused, so no new rows come: ` + howto.ResumeQuery.For(w.Name) +
-				" continues it"
+			text = `query %q, which it reads, is paused, so no new rows arrive: ` + howto.ResumeQuery.For(w.Name) +
+				` resumes it`
 		case storedfailure.Exists(sr.docs, w):
-			text = `query %q, which it reads, has failed, so no new rows come: ` + howto.ShowQuery.For(w.Name) + " says why"
+			text = `query %q, which it reads, has failed, so no new rows arrive: ` + howto.ShowQuery.For(w.Name) + ` says why`
 		case s.State == runner.StateRunning && s.Waiting == nil:
 			sr.addSourceWait(s, w)
 		}

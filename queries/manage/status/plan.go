@@ -50,7 +50,7 @@ func (sr *Reader) Plan(ctx context.Context, name, format string) ([]byte, error)
 	case "mermaid":
 		return []byte(p.Mermaid()), nil
 	}
-	return nil, fault.New(fault.Invalid, "invalid_parameter", "format is json, text or mermaid, not %q", format)
+	return nil, fault.New(fault.Invalid, "invalid_parameter", "format must be json, text or mermaid, not %q", format)
 }
 
 // stepStats returns the statistics of each plan step of q. sinks holds the status of the sinks that have started.

@@ -38,7 +38,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *che
 	s.Joins = joinStatus(saved)
 	if n := saved.Rows.AllDead(); n > 0 {
 		s.Warnings = append(slices.Clip(s.Warnings), fmt.Sprintf(
-			"no row has come out, and %d have failed: the dead letters have the reasons", n))
+			"no row has been written, and %d have failed: the dead letters show why", n))
 	}
 	if now := saved.Now; now != nil && now.Time != dataflow.MinTime {
 		s.Now = &NowStatus{TimeMs: int64(now.Time), DueMs: now.Due}
@@ -102,8 +102,8 @@ func (r *progressReader) deletedRecordWarnings(partitions []PartitionStatus) (wa
 		now, err := r.topics.Partition(p.Topic, p.Partition)
 		lost := now.Deleted(log.Offset(p.Offset))
 		if err == nil && p.Lag > 0 && lost > 0 && len(warnings) < engine.MaxWarnings {
-			warnings = append(warnings, fmt.Sprintf("%d records of topic %q, partition %d, have been deleted before the "+
-				"query has read them: when it is resumed, it fails, and after another pause it continues without them",
+			warnings = append(warnings, fmt.Sprintf("%d records of topic %q, partition %d, were deleted before the query "+
+				"read them: it will fail when it is resumed; pause and resume it once more to continue without them",
 				lost, p.Topic, p.Partition))
 		}
 	}

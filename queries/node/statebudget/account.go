@@ -148,7 +148,7 @@ func (a *Account) Settle(held int64) error {
 func (a *Account) check(held int64) error {
 	if held > a.limit.Bytes {
 		return fault.New(fault.Unprocessable, CodeStateLimit,
-			"query %q holds %d bytes of state, more than the %d it may hold: %s", a.query, held, a.limit.Bytes,
+			"query %q holds %d bytes of state, more than its limit of %d: %s", a.query, held, a.limit.Bytes,
 			a.limit.LimitAdvice)
 	}
 	return a.reserve(held)
@@ -159,8 +159,8 @@ func (a *Account) check(held int64) error {
 func (a *Account) reserve(held int64) error {
 	if others, ok := a.resize(held); !ok {
 		return fault.New(fault.Unprocessable, CodeStateLimit,
-			"query %q holds %d bytes of state and the other queries of this node %d, together more than the %d that "+
-				"all may hold: %s",
+			"query %q holds %d bytes of state and the other queries of this node hold %d, together more than the node's "+
+				"limit of %d: %s",
 			a.query, held, others, a.budget.max, a.limit.BudgetAdvice)
 	}
 	return nil

@@ -50,13 +50,13 @@ func (s *Source) noticeNames(sample sampler) (warnings spec.Warnings) {
 		case d.Constant:
 			text := d.Text
 			if !there && columns != nil {
-				warnings = append(warnings, fmt.Sprintf("%s is the name of a field, and the records of topic %q that "+
-					"were looked at have none; text is written '%s'", text, topic, text))
+				warnings = append(warnings, fmt.Sprintf("%s is read as a field name, but the sampled records of topic %q "+
+					"have no such field; for a text, write '%s'", text, topic, text))
 			}
 		case there:
 			warnings = append(warnings,
-				fmt.Sprintf("%s is %s in an expression, and the records of topic %q have a field of that name: it is "+
-					"written %s",
+				fmt.Sprintf("%s is %s in an expression, but the records of topic %q have a field of that name: to read it, "+
+					"write %s",
 					d.Text, d.Meaning, topic, expr.FieldText(d.Field)))
 		}
 	}
@@ -75,12 +75,12 @@ func misreadTime(d expr.Ambiguity, column *codecs.Column, rows int, topic string
 		if unit == codecs.UnstatedUnit {
 			return ""
 		}
-		text := fmt.Sprintf("%s reads milliseconds since 1970, and %s seems to be %s in the records of topic %q", d.Text,
+		text := fmt.Sprintf("%s reads milliseconds since 1970, but %s seems to be %s in the records of topic %q", d.Text,
 			field, unit, topic)
 		if unit == codecs.Seconds {
-			text += fmt.Sprintf("; int(%s) * 1000 are milliseconds", field)
+			text += fmt.Sprintf("; int(%s) * 1000 converts it to milliseconds", field)
 		} else if conversion := unit.Conversion(field); conversion != "" {
-			text += "; " + conversion + " are milliseconds"
+			text += "; " + conversion + " converts it to milliseconds"
 		}
 		return text
 	}
@@ -90,7 +90,7 @@ func misreadTime(d expr.Ambiguity, column *codecs.Column, rows int, topic string
 			continue
 		}
 		if _, err := (codecs.Instants{Zone: time.UTC}).Text(v.Str); err == nil {
-			return fmt.Sprintf("%s compares texts, and topic %q has times like %q: write it so, or compare epoch_ms(%s)",
+			return fmt.Sprintf("%s compares texts, and topic %q has times like %q: use that format, or compare epoch_ms(%s)",
 				d.Text, topic, v.Clone().Str, field)
 		}
 	}
@@ -116,7 +116,7 @@ func misreadKind(d expr.Ambiguity, column *codecs.Column, rows int, topic string
 	if equal == 0 || !kinds.Excludes(equal) {
 		return ""
 	}
-	text := fmt.Sprintf("%s compares with %s, and %s is %s in the records of topic %q that were looked at",
+	text := fmt.Sprintf("%s compares with %s, but %s is %s in the sampled records of topic %q",
 		d.Text, d.Compared, field, kinds, topic)
 	if numbers && number && kinds == expr.KindText {
 		text += fmt.Sprintf("; write the number in quotes, or compare float(%s)", field)

@@ -211,8 +211,8 @@ func (s *Source) noticeUntyped(newest changes) (warnings spec.Warnings) {
 			guess, remedy = "a timestamp in microseconds", fmt.Sprintf(": int(%s / 1000) is the time in milliseconds", field)
 			if s.Table != nil { // SQL gets here only for its event time
 				option := advice.Set("event_time_unit", unit.Name())
-				remedy = ": " + s.Query.OnTable(s.Topic, option, s.Query.Spell(option)+" in "+s.Query.Source(s.Topic)) +
-					" reads it so"
+				remedy = `: ` + s.Query.OnTable(s.Topic, option, s.Query.Spell(option)+" in "+s.Query.Source(s.Topic)) +
+					` converts it`
 			}
 		case isTime && v.Int() > -mostDays && v.Int() < mostDays:
 			guess = "a date in days"

@@ -72,7 +72,7 @@ func (t *SideTimes) Gap(left *SideTimes, ttl int64, isNew bool) (g TableGap, fou
 			Cause: fmt.Sprintf(`the newest row of the table in topic %q was appended at %s, so by its "ttl" of %s all rows `+
 				`have expired for a left row from %s`, t.source.Topic, spec.InstantText(int64(t.newest)),
 				spec.FormatDuration(ttl), spec.InstantText(int64(left.newest))),
-			Remedy:   fmt.Sprintf(`with "table": {"ttl": %q}, a row counts until it is replaced or deleted`, forever),
+			Remedy:   fmt.Sprintf(`with "table": {"ttl": %q}, a row stays until it is replaced or deleted`, forever),
 			DropsAll: end < left.oldest,
 		}, true
 	}
@@ -87,8 +87,8 @@ func (t *SideTimes) Gap(left *SideTimes, ttl int64, isNew bool) (g TableGap, fou
 	if appended {
 		since = "the time when it was appended"
 	}
-	g.Cause = fmt.Sprintf("the table in topic %q begins at %s, because a row counts only from %s, so earlier left rows, "+
-		"such as one from %s, find no partner", t.source.Topic, spec.InstantText(int64(t.oldest)), since,
+	g.Cause = fmt.Sprintf("the table in topic %q begins at %s, because a row is valid only from %s, so earlier left "+
+		"rows, such as one from %s, find no match", t.source.Topic, spec.InstantText(int64(t.oldest)), since,
 		spec.InstantText(int64(left.oldest)))
 	if !ofSource { // the table of a source keeps changing
 		g.Remedy = `to join them with the rows that the table has now, and ignore later ones, give it only "topic", ` +

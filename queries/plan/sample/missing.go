@@ -35,7 +35,7 @@ func (s *Source) noticeMissing(sample sampler) (warnings spec.Warnings, none str
 			continue
 		}
 		missing++
-		warning := fmt.Sprintf("the records of topic %q that were looked at have no field %s",
+		warning := fmt.Sprintf("the sampled records of topic %q have no field %s",
 			s.Topic, expr.FieldText(path))
 		meant, list := meantBy(path, members), listWith(columns, len(s.Paths), path)
 		switch {
@@ -51,7 +51,7 @@ func (s *Source) noticeMissing(sample sampler) (warnings spec.Warnings, none str
 		}
 	}
 	if missing == len(s.Paths) {
-		none = fmt.Sprintf("the records of topic %q that were looked at have none of the fields that the query reads; "+
+		none = fmt.Sprintf("the sampled records of topic %q have none of the fields that the query reads; "+
 			"they have %s", s.Topic, ShortList(members))
 	}
 	if none != "" {

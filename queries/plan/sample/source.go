@@ -104,7 +104,7 @@ func (s *Source) noticeNeeds(sample sampler) (warnings spec.Warnings) {
 		if members == nil || slices.Contains(members, expr.FieldText(path)) {
 			continue
 		}
-		text := fmt.Sprintf("%q of the sink names %s, which the records of topic %q that were looked at do not have",
+		text := fmt.Sprintf("%q of the sink names %s, which the sampled records of topic %q do not have",
 			n.Option, expr.FieldText(path), s.Topic)
 		if meant := meantBy(path, members); meant != "" {
 			text += "; did you mean " + meant + "?"

@@ -85,7 +85,7 @@ func (v *Values) noticeArrayCalls(
 		text := call.Text + " is not an aggregate here, but a function of an array, so "
 		switch {
 		case kinds != 0:
-			text += fmt.Sprintf("rows fail: its argument is %s in the records that were looked at", kinds)
+			text += fmt.Sprintf("rows fail: its argument is %s in the sampled records", kinds)
 		case unseen && call.Nested:
 			text += "rows fail if its argument is a number"
 		default:
@@ -95,7 +95,7 @@ func (v *Values) noticeArrayCalls(
 			text += `; aggregates cannot be nested: make the inner one a stage in "with", and aggregate its rows ` +
 				`with "source": {"query": NAME}`
 		} else {
-			text += `; the aggregate goes into "aggregate"`
+			text += `; put the aggregate in "aggregate"`
 		}
 		warnings = append(warnings, text)
 	}

@@ -102,7 +102,7 @@ func checkKeyFields(s *sink.Sink, r *spec.Reader) {
 	for _, key := range s.Keys {
 		isComputed := key.Expr != "" && !slices.Contains(s.Members, key.Text)
 		if s.KeyFormat.Name != "" && (isComputed || s.KeptKey != sink.NoKeptKey) {
-			r.Invalid(key.At, `with "key_format", the key consists of fields of the output row, and %q is none: select it `+
+			r.Invalid(key.At, `with "key_format", the key must consist of output fields, and %q is not one: select it `+
 				`under a name, or remove "key_format"`, key.Text)
 		}
 	}

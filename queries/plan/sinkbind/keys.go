@@ -83,8 +83,8 @@ func bindKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) {
 		case s.Columns && s.Members == nil:
 			e, err = expr.Field(row, key.Path)
 			if key.Expr != "" || !isTopLevelField(key.Path) {
-				err = fmt.Errorf(`the key of a table consists of members of the row, and %q is none: give it a name in `+
-					`"select"`, key.Text)
+				err = fmt.Errorf(`the key of a table must consist of top-level fields of the row, and %q is not one: give it `+
+					`a name in "select"`, key.Text)
 			}
 		case s.Columns, slices.Contains(s.Members, key.Text):
 			// Look up the key text as a literal field name, even if it is not a valid identifier.

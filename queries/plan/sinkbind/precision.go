@@ -30,7 +30,8 @@ func PrecisionWarnings(
 			names[i] = strconv.Quote(name)
 		}
 		slices.Sort(names)
-		warnings = append(warnings, "the times in "+strings.Join(slices.Compact(names), ", ")+" are cut to milliseconds "+why)
+		warnings = append(warnings, `the times in `+strings.Join(slices.Compact(names), ", ")+` are truncated to `+
+			`milliseconds `+why)
 	}
 	stage, last := `a stage in "with"`, "first(), last(), min_by() and max_by() keep all digits"
 	if b.Query.Statement != nil {

@@ -41,8 +41,8 @@ func (b *binder) checkRetractions() {
 	}
 	i := slices.IndexFunc(b.Sinks, func(s sink.Sink) bool { return s.Log == output.Results })
 	if b.Sinks[i].Columns && b.Sinks[i].Key == nil {
-		b.Invalid(b.query.Sink, `rows of this query may be withdrawn, and are then deleted from the table by their "key", `+
-			`which is missing`)
+		b.Invalid(b.query.Sink, `rows of this query may be withdrawn, so the sink needs a "key" to delete them from the `+
+			`table`)
 	}
 	if members == nil || b.query.SQL != nil && b.Found() > 0 {
 		return
@@ -50,8 +50,8 @@ func (b *binder) checkRetractions() {
 	for k, part := range b.Sinks[i].Key {
 		key := &b.Sinks[i].Keys[k]
 		if b.query.Rows.WholePairs() && slices.ContainsFunc(b.elementsOf(*key), b.isOutsideIdentity) {
-			b.Invalid(key.At, `rows of this query may be withdrawn, so a key may only use what tells them apart, and %q `+
-				`is something else`, key.Text)
+			b.Invalid(key.At, `rows of this query may be withdrawn, so a key may only use fields that identify a row, and `+
+				`%q does not`, key.Text)
 			continue
 		}
 		if !slices.ContainsFunc(part.Members, func(name string) bool { return !known[name] }) {

@@ -94,7 +94,7 @@ func (c Config) parseSinks(q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
 			return // the invalid target was reported when the sink was parsed
 		}
 		if to.Topic != "" && taken[to.Topic] {
-			r.Invalid(at.Member("topic"), "topic %q is read or written by this query already", to.Topic)
+			r.Invalid(at.Member("topic"), "topic %q is already read or written by this query", to.Topic)
 		}
 		taken[to.Topic] = true
 		s := sink.Sink{Log: of, Target: to, Members: q.Rows.Members}
@@ -196,7 +196,7 @@ func (b *binder) warnLongNames(s *sink.Sink) {
 	for _, name := range s.Members {
 		if s.Columns && len(name) > s.MaxName {
 			b.Warnings = append(b.Warnings, fmt.Sprintf(`the name %q has more than %d bytes, so its column `+
-				`gets a shorter one; choose that yourself in "select"`, name, s.MaxName))
+				`gets a shorter one; to choose it, rename the field in "select"`, name, s.MaxName))
 		}
 	}
 }

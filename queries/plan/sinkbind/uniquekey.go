@@ -161,7 +161,7 @@ func (b *binder) keyAdvice(to *sink.Sink, keyIndexes []int, missingIndex int) st
 	case identity[missingIndex].Hidden:
 		return `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
 	case b.query.Rows.Selected().EitherKey:
-		return fmt.Sprintf(`, or be that of either side, as with the member "id": "%s ?? %s" in "select"`,
+		return fmt.Sprintf(`, or be the key of either side, as with the field "id": "%s ?? %s" in "select"`,
 			identity[0].Name, identity[1].Name)
 	}
 	keyIndexes = slices.DeleteFunc(slices.Clone(keyIndexes), func(i int) bool { return identity[i].Hidden })
@@ -175,7 +175,7 @@ func (b *binder) keyAdvice(to *sink.Sink, keyIndexes []int, missingIndex int) st
 		text += `, and add ` + strings.Join(selects, ", ") + ` to "select"`
 	}
 	if side := b.testedSide(missingIndex); side != "" {
-		text += fmt.Sprintf(`; or, for the rows without a partner, test %s == nil in "filter"`, side)
+		text += fmt.Sprintf(`; or, for the rows without a match, test %s == nil in "filter"`, side)
 	}
 	if b.readsTopOne() {
 		text += `; or, for a key of the fields in "per", write them in "group_by" instead of "top", with aggregates like ` +

@@ -133,7 +133,7 @@ func (c *Change) compareNames(pinned, now *spec.SourceTable, name string) {
 	case now.NewNames[name] != "":
 		c.add(Widened, "%s", RenamedText(now, name))
 	default:
-		c.add(Widened, "column %s of table %s has had another name", columnText(name), now.Name)
+		c.add(Widened, "column %s of table %s used to have another name", columnText(name), now.Name)
 	}
 }
 

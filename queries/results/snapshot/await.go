@@ -376,7 +376,7 @@ func (w *waiting) checkPopulated(q *catalogue.Query) error {
 			return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
 				"view %q has no result yet, because table %q is being copied or backfilled, or has stopped",
 				q.Name, topic.Name).
-				WithHint(`Run the statement again later; %s has the state of the table.`, howto.ShowSource.For(topic.Source()))
+				WithHint(`Run the statement again later; %s shows the state of the table.`, howto.ShowSource.For(topic.Source()))
 		}
 	}
 	return nil

@@ -150,7 +150,7 @@ func (b *badRecords) tableOf(dead *output.Reject) *Table {
 // badRecordAdvice returns a sentence that says how statements can get past a bad record in the table of a topic.
 func badRecordAdvice(table *sqltable.Definition) string {
 	if table.Changes || table.Key != nil {
-		return "A later record with its key, or a deletion, replaces it."
+		return "To replace it, produce a record or a deletion with the same key."
 	}
 	return "To skip such records, run: " + table.SetOptions("bad_records = 'skip'")
 }

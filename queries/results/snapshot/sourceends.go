@@ -41,7 +41,7 @@ func (e *incompleteError) Error() string { return e.Unwrap().Error() }
 
 func (e *incompleteError) Unwrap() error {
 	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "table %q cannot be read now, because %s", e.topic.Name,
-		e.reason).WithHint(`Run the statement again later; %s has the state of the table.`,
+		e.reason).WithHint(`Run the statement again later; %s shows the state of the table.`,
 		howto.ShowSource.For(e.topic.Source()))
 }
 
@@ -166,7 +166,7 @@ func (t *sourceTable) check() *incompleteError {
 	case !t.cut.Whole && t.joined && !stopped:
 		e.reason = t.absence() + ", and its last complete state is older than the other tables in the statement"
 	case t.cut.Whole && t.input.ReadsAny(t.cut.PendingColumns):
-		e.reason = "its rows are being written again for these changed columns: " + strings.Join(t.cut.PendingColumns, ", ")
+		e.reason = "its rows are being rewritten for these changed columns: " + strings.Join(t.cut.PendingColumns, ", ")
 	case t.next < t.cut.End, t.cut.Whole && t.cut.SchemaVersion != 0 && t.cut.SchemaVersion != t.Stored.SchemaVersion:
 		// The description may be newer than the cut. Or different replicas have answered, of which one is behind.
 		e.reason = "its newest changes have yet to arrive"

@@ -89,8 +89,8 @@ func (l Losses) sweptKeys(q, next *catalogue.Query) (warnings spec.Warnings) {
 	rerun[q.Name] = l.gapsOf(q, next, rerun)
 	if cause := rerun[q.Name].cause(q, next); cause != "" {
 		warnings = append(warnings, fmt.Sprintf("%s, so the new run cannot compute all rows again: once it has caught "+
-			"up, the sink (%s) deletes the keys that have no records left, and the other keys lack the share of the "+
-			"missing records", cause, next.KeyedSink()))
+			"up, the sink (%s) deletes the keys that have no records left, and the values of the other keys do not include "+
+			"the missing records", cause, next.KeyedSink()))
 	}
 	readers, _ := l.Catalogue.Dependents(q.Name)
 	for _, r := range readers {
@@ -218,7 +218,7 @@ func (l Losses) gapsOf(q, next *catalogue.Query, rerun map[string]gaps) (g gaps)
 func (l Losses) gapsIn(source *plan.Source, at bus.Partition, from log.Offset) (g gaps) {
 	if w := source.Writer; w != nil {
 		if at.First > from && (!w.Table || w.Windowed) { // otherwise its view has all rows
-			g.deleted = fmt.Sprintf("the first results of query %q have been trimmed", w.Name)
+			g.deleted = fmt.Sprintf("the first results of query %q have been deleted", w.Name)
 		}
 		return g
 	}

@@ -75,7 +75,7 @@ func (p *promisedColumns) check(ctx context.Context, c *catalogue.Catalogue, bef
 		case at < 0:
 			return errColumnGone(now.Name, old.Name)
 		case p.typed && !old.Inferred && (present[at].Inferred || present[at].Type != old.Type):
-			return errGone(now.Name, fmt.Sprintf("its column %q has another type now", old.Name))
+			return errGone(now.Name, fmt.Sprintf("its column %q has changed its type", old.Name))
 		}
 	}
 	p.checked = now.Revision

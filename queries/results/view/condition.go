@@ -51,7 +51,7 @@ func compileCondition(q *plan.Query, p *plan.Plan, text string) (c condition, er
 		return c, err
 	}
 	if e.Kinds().Excludes(expr.KindBool) {
-		return c, fmt.Errorf("a filter is a condition, and this is %s", e.Kinds())
+		return c, fmt.Errorf("a filter must be a condition, not %s", e.Kinds())
 	}
 	c.Warnings = e.AdaptToRows(types, row.Zone)
 	c.Filter, c.Paths = e.Filter(), row.Paths

@@ -76,7 +76,7 @@ func (rows *Rows) columns(ctx context.Context) ([]string, error) {
 			}
 		})
 		if len(names) > maxColumns {
-			return nil, errTooLarge(`the rows have more than %d different members: name the columns in "select", or use `+
+			return nil, errTooLarge(`the rows have more than %d different fields: name the columns in "select", or use `+
 				"format=ndjson", maxColumns)
 		}
 	}

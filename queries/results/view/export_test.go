@@ -169,9 +169,9 @@ func TestInvalidRequests(t *testing.T) {
 	t.Parallel()
 	r := withRows(t, runningSpec, `1 {"k":1,"v":2}`)
 	for want, order := range map[string]Order{
-		`no field "w"`: {Filter: "w > 1"}, "a filter is a condition": {Filter: "v + 1"}, "now()": {Filter: "v > now()"},
+		`no field "w"`: {Filter: "w > 1"}, "a filter must be a condition": {Filter: "v + 1"}, "now()": {Filter: "v > now()"},
 		`no field "x"`: {By: "v,-x"}, `no field ""`: {By: "v,"}, "at most 8": {By: strings.Repeat("v,", 8) + "k"},
-		`"next"`: {By: "v", After: "~AQ"}, `the page before`: {By: "v,k", After: "AQ"},
+		`"next"`: {By: "v", After: "~AQ"}, `the previous page`: {By: "v,k", After: "AQ"},
 	} {
 		if _, err := r.export(t.Context(), "csv", order); fault.KindOf(err) != fault.Invalid || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v, want %q", order, err, want)

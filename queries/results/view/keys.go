@@ -33,7 +33,7 @@ func groupKeys(texts []string, types []*codecs.Type) ([][]byte, error) {
 		if len(values) > 1 {
 			if ambiguous++; ambiguous > maxAmbiguousKeys {
 				return nil, fault.New(fault.Invalid, "invalid_parameter",
-					`more than %d keys can be a string or another value: write strings in quotes, as "5"`,
+					`more than %d values of "key" could be either a string or another type: put strings in quotes, like "5"`,
 					maxAmbiguousKeys).With("parameter", "key")
 			}
 		}

@@ -53,7 +53,7 @@ func parseOrdering(q *plan.Query, row *codecs.Type, text string) (by ordering, e
 		}
 	}
 	if len(names) > maxSortKeys {
-		err = invalid("order", "order has at most %d fields, not %d", maxSortKeys, len(names))
+		err = invalid("order", "order can have at most %d fields, not %d", maxSortKeys, len(names))
 	}
 	// The members of whole records and of nested objects are unknown, so the text may also name one with a comma.
 	switch one, known := parseSortKey(text, members, row); {
@@ -141,7 +141,7 @@ func (o *ordering) placeText(key, group []byte) string {
 func (o *ordering) keyAfter(text string) ([]byte, error) {
 	encoded, ofSeveral := strings.CutPrefix(text, several)
 	if ofSeveral != (len(o.Then) > 0) {
-		return nil, errors.New("the place belongs to another order")
+		return nil, errors.New("the cursor belongs to a different order")
 	}
 	if ofSeveral {
 		key, err := base64.RawURLEncoding.DecodeString(encoded)

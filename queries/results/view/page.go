@@ -118,7 +118,7 @@ func (v *Views) requestOf(
 	}
 	if order.After != "" {
 		if want.from, err = want.by.keyAfter(order.After); err != nil {
-			return nil, want, invalid("after", `after is the "next" of the page before`)
+			return nil, want, invalid("after", `after must be the "next" value of the previous page`)
 		}
 	}
 	return q, want, nil

@@ -131,7 +131,7 @@ func (p *patch) checkCopy(end log.Offset) error {
 }
 
 func (p *patch) errTrimmed() error {
-	return fault.New(fault.OutOfRange, "offset_out_of_range", "the results of query %q have been trimmed",
+	return fault.New(fault.OutOfRange, "offset_out_of_range", "the results of query %q have been deleted",
 		p.logs.query.Name)
 }
 

@@ -101,7 +101,8 @@ func (rows *Rows) selected(ctx context.Context) iter.Seq[record] {
 		n := 0
 		for r := range rows.records() {
 			if ctx.Err() != nil {
-				rows.stopped = fault.New(fault.Unavailable, codeBehind, "there was no time left to read all rows of the view")
+				rows.stopped = fault.New(fault.Unavailable, codeBehind, "reading the view timed out before all rows were "+
+					"read; try again")
 				return
 			}
 			if !rows.filter.holds(r.row) {

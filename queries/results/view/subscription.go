@@ -62,7 +62,7 @@ func parseMark(text string) (m mark, err error) {
 	_, err = fmt.Sscanf(text, "%d-%d-%d", &id, &m.offset, &m.ms)
 	m.id = strconv.FormatUint(id, 10)
 	if err != nil || m.offset < 0 || m.String() != text {
-		return m, invalid("offset", `offset comes from a stream or download of the view, and is like "7-120-1767225600000"`)
+		return m, invalid("offset", `offset must come from a stream or download of the view, like "7-120-1767225600000"`)
 	}
 	return m, nil
 }
@@ -81,12 +81,12 @@ func IsGone(err error) bool {
 }
 
 func errGone(name, why string) error {
-	return fault.New(fault.OutOfRange, codeGone, "the changes of the view of query %q since that offset are gone, "+
+	return fault.New(fault.OutOfRange, codeGone, "the view of query %q no longer has the changes since that offset, "+
 		"because %s; follow it without an offset to get all rows again", name, why)
 }
 
 const (
-	becauseTrimmed  = `they are older than "results" keeps`
+	becauseTrimmed  = `they are older than the retention in "results"`
 	becauseReplaced = "the query has been rebuilt, restarted or restored"
 )
 

@@ -190,7 +190,8 @@ func hasNoLog(err error) bool {
 const codeBehind = "view_behind"
 
 func errBehind(rows log.Offset) error {
-	return fault.New(fault.Unavailable, codeBehind, "the view has not yet read all rows of the query, %d are left",
+	return fault.New(fault.Unavailable, codeBehind, "the view is still catching up with the query (%d rows left); try "+
+		"again",
 		rows)
 }
 
@@ -202,7 +203,7 @@ var ErrNoKey = errors.New("no key is given")
 func viewable(q *plan.Query, keys int, window bool) error {
 	if !q.Rows.HasView() {
 		return fault.New(fault.Unprocessable, "not_grouped",
-			"query %q has no groups, and so no view; read its results", q.Name)
+			"query %q has no view, because it has no groups; read its results instead", q.Name)
 	}
 	fields := len(q.Identity())
 	names := make([]string, fields)
@@ -218,10 +219,10 @@ func viewable(q *plan.Query, keys int, window bool) error {
 			strings.Join(names, ", "), cause).With("parameter", "key").With("group_by", names)
 	}
 	if keys != fields {
-		f := fault.New(fault.Invalid, "invalid_parameter", `query %q has no "group_by": the view takes no key`, q.Name)
+		f := fault.New(fault.Invalid, "invalid_parameter", `query %q has no "group_by", so its view takes no key`, q.Name)
 		if fields > 0 {
 			f = fault.New(fault.Invalid, "invalid_parameter",
-				"query %q groups by %s: give key once for each, in this order, not %d times in all", q.Name,
+				"query %q groups by %s: give one key parameter for each field, in this order (got %d)", q.Name,
 				strings.Join(names, ", "), keys)
 		}
 		return f.With("parameter", "key").With("group_by", names)

@@ -30,7 +30,7 @@ func (k *namespaceKeys) Key(row int) ([]byte, error) {
 		case err != nil:
 			return nil, err
 		case v.IsNull():
-			return nil, fmt.Errorf("%s, which is in the key, is %s", part.Text, v.Kind)
+			return nil, fmt.Errorf("%s is part of the key, and cannot be %s", part.Text, v.Kind)
 		case len(k.of.Key) == 1:
 			if k.buf = codecs.AppendKeyText(k.buf, v); len(k.buf) == 0 && k.of.AllKeys {
 				k.buf = append(k.buf, emptyKey...)

@@ -25,7 +25,7 @@ var Kind = sink.Kind{
 				"\"day\"]` gives `JFK/2013-01-31`. A `/` within a part is written `%2F`, a `%` as `%25`. Required"},
 		{Name: "ttl_ms", Doc: "how long a key lives after its last write; default: for ever",
 			Value:     "${1:86400000}",
-			Elsewhere: `"ttl_ms" goes with "kv"; what a topic keeps is its retention`},
+			Elsewhere: `"ttl_ms" applies only to "kv"; for a topic, set its retention instead`},
 	},
 	Others: []string{"topic", "format", "schema"},
 	Read:   readNamespace,
@@ -37,24 +37,24 @@ const maxTTL = 100 * 366 * 24 * 3600 * 1000
 func readNamespace(r *spec.Reader, n *spec.Node) sink.Target {
 	kv, ttl := n.Member("kv"), n.Member("ttl_ms")
 	if n.Member("topic") != nil {
-		r.Invalid(kv, `"sink" has a "topic" or a "kv", not both`)
+		r.Invalid(kv, `"sink" can have a "topic" or a "kv", not both`)
 	}
 	if n.Member("key") == nil {
-		r.Invalid(n, `member "key" is missing: the path of the member that names a row in the namespace`)
+		r.Invalid(n, `field "key" is missing: give the path of the field that is the key in the namespace`)
 	}
 	t := sink.Target{Kind: "kv", Name: r.NameOf(kv, "namespace", spec.MaxTopicName)}
 	t.Namespace = t.Name
 	var d options
 	if ttl != nil {
 		if d.ttlMs = ttl.Value.Int(); ttl.Kind != codecs.Int || d.ttlMs < 1 || d.ttlMs > maxTTL {
-			r.Invalid(ttl, `"ttl_ms" is a whole number of milliseconds from 1 to %d`, int64(maxTTL))
+			r.Invalid(ttl, `"ttl_ms" must be a whole number of milliseconds from 1 to %d`, int64(maxTTL))
 		}
 		t.Settings, t.Manner = map[string]any{"ttl_ms": d.ttlMs}, ", for "+spec.FormatDuration(d.ttlMs)
 	}
 	t.Keys = sink.ReadKeys(r, n, spec.MaxGroupBy)
 	sink.ReadFormat(r, n, &t)
 	if t.Format.Name != "" {
-		r.Invalid(n.Member("format"), `a namespace has JSON: "format" goes with "topic"`)
+		r.Invalid(n.Member("format"), `"format" applies only to "topic": a namespace always stores JSON`)
 	}
 	t.Options = d
 	return t

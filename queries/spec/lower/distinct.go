@@ -18,7 +18,7 @@ var distinctKind = kind{
 		},
 		Read:       func(r *spec.Reader, _ *spec.Query, n *spec.Node) any { return r.Distinct(n) },
 		Waits:      true,
-		Unchanging: `a table has one row of each key, which "table": {"key": …} may name`,
+		Unchanging: `a table already has one row for each key; choose the key with "table": {"key": …}`,
 	},
 	lower: func(b *binder, read any) {
 		if d, _ := read.(*spec.Distinct); d != nil {

@@ -85,7 +85,7 @@ func (b *binder) comparePair(source int, as string, pair [2]spec.Field, values [
 		names[0] = relation.SideText("left", names[0], pair[0].Expr != "")
 	}
 	c := Comparison{Warning: func(kinds [2]expr.Kinds) string {
-		return keyWarning(pair, names, kinds, " in the records that were looked at")
+		return keyWarning(pair, names, kinds, " in the sampled records")
 	}}
 	for side, key := range keys {
 		b.noteTimes(key)
@@ -131,7 +131,7 @@ func (b *binder) noteEqualities(rows *relation.Node, e *expr.Expr) {
 			if number < 0 || kinds[1-number] != expr.KindText {
 				return ""
 			}
-			return fmt.Sprintf("%s is a number and %s is a text in the records that were looked at: they are never equal; "+
+			return fmt.Sprintf("%s is a number and %s is a text in the sampled records: they are never equal; "+
 				"to compare them as texts, write string(%[1]s)", pair[number], pair[1-number])
 		}}
 		hasField := false

@@ -37,8 +37,8 @@ func (b *binder) filter(f *spec.Filter, mayBeTimed, immutable bool) {
 	case mayBeTimed:
 		b.examineCondition(b.rows, f, e)
 	case !b.stage.Flawed:
-		b.Invalid(f.At, `now() cannot filter the table that a stream is joined to, whose rows count by their event times: `+
-			`limit their age with its "ttl", or move this condition to the "filter" of the query`)
+		b.Invalid(f.At, `now() cannot filter the table that a stream is joined to: limit the age of its rows with its `+
+			`"ttl", or move this condition to the "filter" of the query`)
 	}
 	if mayBeTimed {
 		b.apply(relation.TemporalFilter{Condition: s.Expr(e, f.At), Leaves: f.Timing().Leaves, Immutable: immutable})

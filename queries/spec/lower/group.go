@@ -50,9 +50,9 @@ func (s *names) take(n *spec.Node, name, what string) {
 	case name == "":
 		s.Invalid(n, "%s has an empty name", what)
 	case owner == what:
-		s.Invalid(n, "two fields of the row are named %q, each %s", name, what)
+		s.Invalid(n, "two output fields are named %q, and each is %s: rename one", name, what)
 	case owner != "":
-		s.Invalid(n, "two fields of the row are named %q: %s and %s", name, owner, what)
+		s.Invalid(n, "two output fields are named %q (%s and %s): rename one", name, owner, what)
 	default:
 		s.taken[name] = what
 	}
@@ -95,7 +95,7 @@ func (b *binder) aggregate(a *spec.Aggregate, s expr.Scope, retracts bool) expr.
 	}
 	f := expr.AggregateFunction(bound.Fn)
 	if retracts && f != nil && !f.FollowsTables() {
-		b.Invalid(a.At, `%s cannot follow a table, whose rows change: write %s`, bound.Fn, f.Instead)
+		b.Invalid(a.At, `%s cannot be used on a table, whose rows change: write %s`, bound.Fn, f.Instead)
 	}
 	if notice := bound.Notice(); notice != "" {
 		b.stage.Notices = append(b.stage.Notices, notice)

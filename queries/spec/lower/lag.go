@@ -22,7 +22,7 @@ var lagKind = kind{
 		},
 		Read:       func(r *spec.Reader, q *spec.Query, n *spec.Node) any { return readLag(r, q, n) },
 		Waits:      true,
-		Unchanging: `it keeps no row that was replaced; without "table" the source is a stream of all of them`,
+		Unchanging: `a table does not keep replaced rows; remove "table" to read all of them as a stream`,
 	},
 	lower: func(b *binder, read any) {
 		m, _ := read.(*lagMember)
@@ -47,15 +47,15 @@ type lagMember struct {
 
 // readLag reads {"by", "values", "within"}.
 func readLag(r *spec.Reader, q *spec.Query, n *spec.Node) *lagMember {
-	const form = `"lag" is an object like {"by": ["sensor"], "values": {"previous": "temperature"}, "within": "1d"}`
+	const form = `"lag" must be an object like {"by": ["sensor"], "values": {"previous": "temperature"}, "within": "1d"}`
 	if !r.Object(n, form, "by", "values", "within") {
 		return nil
 	}
 	l, values := &lagMember{}, n.Member("values")
 	l.by, l.withinMs = r.ByWithin(n)
 	if n.Member("by") == nil || n.Member("within") == nil || values == nil {
-		r.Invalid(n, `%s: "by" are the fields that identify what a row is about, "values" what each row gets from the one `+
-			`before, and "within" how much older that may be`, form)
+		r.Invalid(n, `%s: "by" lists the fields that group the rows, "values" the fields to copy from the previous row, `+
+			`and "within" is how much older that row may be`, form)
 		return l
 	}
 	l.values = r.AddedValues(q, values, `{"previous": "temperature"}`)

@@ -31,7 +31,7 @@ var lookupKind = kind{
 		for i := range list {
 			l := &list[i]
 			if slices.ContainsFunc(list[:i], func(before lookup) bool { return l.as != "" && before.as == l.as }) {
-				b.Invalid(l.at.Member("as"), "two lookups add a field %q", l.as)
+				b.Invalid(l.at.Member("as"), `two lookups add the field %q: change one "as"`, l.as)
 				continue
 			}
 			b.lookup(l)
@@ -76,7 +76,7 @@ func readLookups(r *spec.Reader, q *spec.Query, n *spec.Node) (list []lookup) {
 // readLookup reads {"kv", "key", "as", "type"}; ok is false if it is no object.
 func readLookup(r *spec.Reader, n *spec.Node) (l lookup, ok bool) {
 	const form = `like {"kv": "airports", "key": "origin", "as": "airport"}`
-	if !r.Object(n, `"lookup" is an object `+form+` or a list of these`, "kv", "key", "as", "type") {
+	if !r.Object(n, `"lookup" must be an object `+form+` or a list of these`, "kv", "key", "as", "type") {
 		return l, false
 	}
 	l.at = n
@@ -86,7 +86,7 @@ func readLookup(r *spec.Reader, n *spec.Node) (l lookup, ok bool) {
 	}{{"kv", &l.kv}, {"key", &l.key}, {"as", &l.as}} {
 		at := n.Member(m.name)
 		if at == nil {
-			r.Invalid(n, `member "%s" is missing in "lookup", which is %s`, m.name, form)
+			r.Invalid(n, `field "%s" is missing in "lookup", which is %s`, m.name, form)
 			continue
 		}
 		*m.into, _ = r.Text(at)
@@ -95,11 +95,11 @@ func readLookup(r *spec.Reader, n *spec.Node) (l lookup, ok bool) {
 		r.NameOf(at, "namespace", spec.MaxTopicName)
 	}
 	if as := n.Member("as"); as != nil && as.Kind == codecs.String && l.as == "" {
-		r.Invalid(as, `"as" is the name of the member that rows gain: it is empty`)
+		r.Invalid(as, `"as" is empty: give the name of the field to add`)
 	}
 	if at := n.Member("type"); at != nil {
 		if text, ok := r.Text(at); ok && text != "inner" && text != "left" {
-			r.Invalid(at, `"type" of a lookup is "inner" or "left", not %q`, text)
+			r.Invalid(at, `"type" of a lookup must be "inner" or "left", not %q`, text)
 		} else {
 			l.left = text == "left"
 		}
@@ -112,10 +112,10 @@ func (b *binder) lookup(l *lookup) {
 	if l.key != "" {
 		op.Key = b.expr(b.rows, key, l.key)
 	} else if key != nil && key.Kind == codecs.String {
-		b.Invalid(key, `"key" is an expression, and it is empty`)
+		b.Invalid(key, `"key" is empty: give a field or an expression`)
 	}
 	if t := op.Key.Tree; t != nil && t.Kinds().Excludes(expr.KindText|expr.KindNumber|expr.KindBool) {
-		b.Invalid(key, "a key is a string, a number or a bool, and this is %s", t.Kinds())
+		b.Invalid(key, "a lookup key must be a string, a number or a bool, not %s", t.Kinds())
 	}
 	if l.as != "" {
 		op.As = b.newMember(l.at.Member("as"), l.as)
@@ -131,7 +131,7 @@ func (b *binder) newMember(n *spec.Node, name string) relation.Column {
 	case q.Join == nil, q.FiltersLeft() && name != "left":
 		b.newField(n, 0, name)
 	case slices.Contains(append(q.VisibleSides(), relation.WindowStart, relation.WindowEnd), name):
-		b.Add(n, fault.Unprocessable, spec.CodeInvalid, "the joined row has a field %q of its own: take another name", name)
+		b.Add(n, fault.Unprocessable, spec.CodeInvalid, "the joined row already has a field %q: choose another name", name)
 	}
 	return relation.NewColumn(name)
 }
@@ -144,6 +144,6 @@ func (b *binder) newField(n *spec.Node, source int, name string) {
 	}
 	if t, err := fields.Format.TypeAt(codecs.MemberPath(name)); err == nil && t.Possible() != codecs.AnyKind {
 		b.Add(n, fault.Unprocessable, spec.CodeInvalid,
-			"the records of topic %q have a field %q of their own: take another name", b.stage.Sources[source].Topic, name)
+			"the records of topic %q already have a field %q: choose another name", b.stage.Sources[source].Topic, name)
 	}
 }

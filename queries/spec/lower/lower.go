@@ -92,7 +92,8 @@ func Parse(draft spec.Draft, env spec.Environment, bind Binder, rules legacy.Rul
 	}
 	for _, stage := range q.All {
 		if stage.keyTooBig {
-			report.Invalid(stage.At, "it takes more than %d fields to tell the rows of this stage apart: group them",
+			report.Invalid(stage.At, `the key of this stage's rows would have more than %d fields: add a "group_by" with `+
+				`fewer`,
 				maxKeyColumns)
 		}
 	}

@@ -60,7 +60,7 @@ func (b *binder) over(o *spec.Over) {
 	}
 	for _, v := range o.Values {
 		if slices.Contains(b.rows.Members, v.Name) {
-			b.Invalid(v.At, "the rows have a field %q already: take another name", v.Name)
+			b.Invalid(v.At, "the rows already have a field %q: choose another name", v.Name)
 		}
 		call := b.overCall(v)
 		call.Column, call.Frame = relation.NewColumn(v.Name), frame
@@ -85,7 +85,7 @@ func (b *binder) rangeOfTable(o *spec.Over, order []relation.SortKey, frame *rel
 	case !moves(frame.Start) && !moves(frame.End):
 		return
 	case len(order) != 1:
-		b.Invalid(o.FrameAt, `"range" is a distance in the order, so "by" has to be one number or time`)
+		b.Invalid(o.FrameAt, `"range" needs "by" to be a single number or time`)
 		return
 	case order[0].Expr.Tree == nil:
 		return
@@ -126,7 +126,8 @@ func (b *binder) overCall(v spec.Select) (call relation.OverCall) {
 		call.Aggregate = b.aggregate(&spec.Aggregate{Name: v.Name, Expr: v.Expr, At: v.At}, s, false)
 		call.Scope = s.Expr(nil, v.At)
 	case name == "" || expr.IsFunction(name):
-		b.Invalid(v.At, `a member of "values" is a single call like "sum(amount)" or "rank()": compute with it in "select"`)
+		b.Invalid(v.At, `each field of "values" must be a single call like "sum(amount)" or "rank()": compute with it in `+
+			`"select"`)
 	default:
 		b.Invalid(v.At, "%q is neither an aggregate nor a window function%s", name,
 			suggest.DidYouMean(name, append(known, expr.AggregateNames()...)))
@@ -145,12 +146,12 @@ func (b *binder) checkOver(o *spec.Over, op relation.Over) {
 	}
 	const asTable = `make a table of the rows, with "table" in the source or with "emit": "changes" for groups`
 	if o.By != nil {
-		b.Invalid(o.At.Member("by"), `the rows of a stream are in the order of their event times: leave "by" out, or %s`,
+		b.Invalid(o.At.Member("by"), `the rows of a stream are in the order of their event times: remove "by", or %s`,
 			asTable)
 		return
 	}
 	if o.Distances[0].Kind == codecs.Float || o.Distances[1].Kind == codecs.Float {
-		b.Invalid(o.FrameAt, `over a stream, "range" is a duration like "1h"`)
+		b.Invalid(o.FrameAt, `over a stream, "range" must be a duration like "1h"`)
 	}
 	expires := o.Frame.Unit == relation.FrameRange && o.Frame.Start.Kind != relation.UnboundedPreceding
 	for i, c := range op.Calls {

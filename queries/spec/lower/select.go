@@ -47,7 +47,7 @@ func (b *binder) continuesJoin() bool {
 func (b *binder) output(s *spec.Select) relation.Output {
 	o := relation.Output{Column: relation.NewColumn(s.Name)}
 	if s.Name == "" {
-		b.Invalid(s.At, `a member of "select" has an empty name`)
+		b.Invalid(s.At, `a field of "select" has an empty name`)
 	}
 	if b.rows.Grouped && slices.Contains(b.rows.Members, s.Expr) {
 		scope := b.scope(b.rows)

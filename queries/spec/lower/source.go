@@ -50,7 +50,8 @@ func (b *binder) source(i int) {
 	if f := s.EventTime; f != nil {
 		op.EventTime = b.field(b.rows, f)
 		if e := op.EventTime.Expr.Tree; e != nil && e.Kinds().Excludes(expr.KindNumber|expr.KindText) {
-			b.Invalid(f.At, "an event time is a number of milliseconds or an RFC 3339 text, and %q is %s", f.Text, e.Kinds())
+			b.Invalid(f.At, "an event time must be a number of milliseconds or an RFC 3339 text, but %q is %s",
+				f.Text, e.Kinds())
 		}
 	}
 	b.apply(op)

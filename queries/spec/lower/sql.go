@@ -102,7 +102,7 @@ func (b *binder) statement() bool {
 	}
 	q.planned, q.Rows, q.read = stages[:len(stages)-1], stages[len(stages)-1], read
 	if emit := q.At.Member("emit"); emit != nil && !q.Changes && q.Rows.IsTable() {
-		b.Invalid(emit, `the rows of this statement change, and are never final: leave "emit" out, or group by a window`)
+		b.Invalid(emit, `the rows of this statement change, so they are never final: remove "emit", or group by a window`)
 	}
 	q.Notices = append(q.Notices, bound.Warnings...)
 	if bound.Outdated {

@@ -57,7 +57,7 @@ func (b *binder) ranked(f *spec.Field) relation.Column {
 				suggest.DidYouMean(f.Text, members))
 		}
 	case len(path.Steps()) == 0:
-		b.Invalid(f.At, `%q is not the path of a field: give the expression a name in "select", and write that here`, f.Text)
+		b.Invalid(f.At, `%q is not a field path: give the expression a name in "select", and use that name here`, f.Text)
 	default:
 		b.read(b.rows, f.At, path)
 	}

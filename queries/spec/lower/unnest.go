@@ -50,7 +50,7 @@ func readUnnests(r *spec.Reader, n *spec.Node) (list []*unnestMember) {
 		return []*unnestMember{readUnnest(r, n)}
 	}
 	if len(n.Children) == 0 || len(n.Children) > maxUnnests {
-		r.Invalid(n, `a list in "unnest" has 1 to %d elements, the outermost array first`, maxUnnests)
+		r.Invalid(n, `a list in "unnest" must have 1 to %d elements, the outermost array first`, maxUnnests)
 		return nil
 	}
 	var taken []string
@@ -69,22 +69,22 @@ func readUnnests(r *spec.Reader, n *spec.Node) (list []*unnestMember) {
 // readUnnest reads {"path", "as", "index", "keep_empty", "filter"}.
 func readUnnest(r *spec.Reader, n *spec.Node) *unnestMember {
 	u := &unnestMember{at: n}
-	const form = `"unnest" is an object like {"path": "items", "as": "item"}`
+	const form = `"unnest" must be an object like {"path": "items", "as": "item"}`
 	if !r.Object(n, form, "path", "as", "index", "keep_empty", "filter") {
 		return u
 	}
 	path, as := n.Member("path"), n.Member("as")
 	if path == nil || as == nil {
-		r.Invalid(n, `%s: "path" is the array, and "as" the name of its elements`, form)
+		r.Invalid(n, `%s: "path" is the array, and "as" names the field for each element`, form)
 		return u
 	}
 	u.path, _ = r.Field(path)
 	if u.as, _ = r.Text(as); u.as == "" && as.Kind == codecs.String {
-		r.Invalid(as, `"as" is the name of the member that rows gain: it is empty`)
+		r.Invalid(as, `"as" is empty: give the name of the field to add`)
 	}
 	if index := n.Member("index"); index != nil {
 		if u.index, _ = r.Text(index); index.Kind == codecs.String && (u.index == "" || u.index == u.as) {
-			r.Invalid(index, `"index" is the name of a further field, with the position of the element: like "position"`)
+			r.Invalid(index, `"index" must be a new field name for the position of the element, like "position"`)
 		}
 	}
 	u.keepEmpty = r.Flag(n.Member("keep_empty"))
@@ -110,7 +110,7 @@ func (b *binder) unnest(m *unnestMember, level int) {
 	in.unnested++
 	array := b.read(b.rows, m.path.At, m.path.Path)
 	if e := array.Tree; e != nil && e.Kinds().Excludes(expr.KindOther) {
-		b.Invalid(m.path.At, `"unnest" takes an array, and %q is %s`, m.path.Text, e.Kinds())
+		b.Invalid(m.path.At, `"unnest" needs an array, but %q is %s`, m.path.Text, e.Kinds())
 	}
 	b.newField(m.at.Member("as"), source, m.as)
 	op := relation.Unnest{

@@ -87,7 +87,7 @@ func (b *binder) canSpread(w *spec.Wildcard) bool {
 	switch {
 	case e == nil:
 	case !e.Type().Kinds.Has(codecs.Object):
-		b.Invalid(w.At, `%q takes an object, and %s is %s`, w.At.Name, w.Of, e.Type().Kinds.Values())
+		b.Invalid(w.At, `%q needs an object, but %s is %s`, w.At.Name, w.Of, e.Type().Kinds.Values())
 	case b.rows.Grouped || !b.rows.HasFieldsAt(w.Of):
 		b.Invalid(w.At, `%s is computed in this stage: write %q in a stage that reads this one`, w.Of, w.At.Name)
 	default:
@@ -145,7 +145,7 @@ func (b *binder) editedPath(of codecs.Path, name string) (codecs.Path, error) {
 	return path, err
 }
 
-var errThroughArray = errors.New(`the path leads through an array; replace the whole array, as in ` +
+var errThroughArray = errors.New(`the path goes through an array; replace the whole array, as in ` +
 	`map(items, merge(#, {price: 0}))`)
 
 // checkEdit returns an error if the rows cannot have the field of an edit.

@@ -90,7 +90,8 @@ func (d *Definition) CheckAlteration(next *Definition, hasRecords bool) error {
 	for _, c := range next.Columns {
 		if hasRecords && d.index(c.Name) < 0 && c.Default != "" {
 			return sqlstate.Errorf(sqlstate.FeatureNotSupported,
-				"the new column %q cannot have a default, because it would be null in the rows that table %q has", c.Name, d.Name).
+				"the new column %q cannot have a default, because it would be null in the existing rows of table %q",
+				c.Name, d.Name).
 				WithHint("Add the column without a default first. A default that is set afterwards applies to new rows.")
 		}
 	}

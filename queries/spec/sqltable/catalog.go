@@ -332,7 +332,8 @@ func (c *Catalog) Advise(err error) error {
 		switch d, remedy := c.entries[name].whole, strings.Replace(remedy, "NAME", name, 1); {
 		case !d.Sampled, c.spec == nil && d.Kind != Topic:
 		case len(d.Columns) == 0:
-			return e.WithHint("%q has no JSON objects yet that show its columns. Declare them %s.", name, remedy)
+			return e.WithHint("the columns of %q cannot be inferred, because it has no JSON objects yet. Declare them %s.",
+				name, remedy)
 		default:
 			return e.WithHint("%s", strings.TrimSpace(e.Hint+` The columns of "`+name+`" are inferred from a sample of its `+
 				`records. To read others, declare them `+remedy+"."))

@@ -281,7 +281,7 @@ func (d *Definition) Check() error {
 	}
 	switch policy := d.Option("bad_records"); {
 	case d.Options["bad_records"] != nil && policy != "fail" && policy != "skip":
-		return sqlstate.Errorf(sqlstate.InvalidParameterValue, `"bad_records" is 'fail' or 'skip'`)
+		return sqlstate.Errorf(sqlstate.InvalidParameterValue, `"bad_records" must be 'fail' or 'skip'`)
 	case policy == "skip" && d.Changes:
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, `"bad_records" cannot be 'skip' for %q, whose records replace `+
 			"each other", d.Name).WithHint("A row would keep an earlier value until compaction removes it. Replace or " +

@@ -67,7 +67,7 @@ func (c *Catalog) Unused() []string {
 
 func readColumns(r *spec.Reader, n *spec.Node) (columns []Column) {
 	if n.Kind != codecs.Object || len(n.Children) == 0 || len(n.Children) > MaxColumns {
-		r.Invalid(n, `"columns" is an object with 1 to %d types, like {"id": "bigint not null", "at": "timestamptz"}`,
+		r.Invalid(n, `"columns" must be an object with 1 to %d types, like {"id": "bigint not null", "at": "timestamptz"}`,
 			MaxColumns)
 		return nil
 	}
@@ -81,7 +81,7 @@ func readColumns(r *spec.Reader, n *spec.Node) (columns []Column) {
 		if e := sqlstate.As(c.Type.UnmarshalText([]byte(text))); ok && e != nil {
 			r.Invalid(m, "%s", strings.TrimSuffix(e.Message+". "+e.Hint, ". "))
 		} else if ok && (m.Name == "" || c.Type.Base == sqltype.Unknown) {
-			r.Invalid(m, "a column has a name and a type")
+			r.Invalid(m, "a column needs a name and a type")
 		}
 		columns = append(columns, c)
 	}
@@ -167,7 +167,8 @@ func (d *Definition) takeKey(given *Definition) error {
 		return sqlstate.Errorf(sqlstate.InvalidTableDefinition, `%q is a %s, and only a topic has the option "table"`, d.Name,
 			d.Kind).WithHint("DISTINCT ON keeps one row for each key.")
 	case table != "" && table != "true" && (table != "false" || given.Key != nil):
-		return sqlstate.Errorf(sqlstate.InvalidTableDefinition, `the option "table" of %q is true or, without a key, false`,
+		return sqlstate.Errorf(sqlstate.InvalidTableDefinition, `the option "table" of %q must be true, or false if `+
+			`there is no key`,
 			d.Name).WithHint(`Name the key with PRIMARY KEY, or with "key" in a spec.`)
 	case table == "false":
 		d.Changes, d.Key = false, nil

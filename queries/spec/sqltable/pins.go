@@ -63,7 +63,7 @@ func (p *Pins) Resolve(r Request) (*Definition, error) {
 	case d == nil:
 		return nil, Unknown(r.Name, nil)
 	case p.Planner > sql.PlannerVersion:
-		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "the query has been planned by a later release").
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "the query was planned by a later release").
 			WithHint("Upgrade this node.")
 	default:
 		return d, nil

@@ -69,7 +69,7 @@ func (d *decoder) split(record string) error {
 	case record == "":
 		return errors.New("the record is empty")
 	case !utf8.ValidString(record):
-		return errors.New("the record is not text in UTF-8")
+		return errors.New("the record is not valid UTF-8")
 	}
 	record = strings.TrimSuffix(strings.TrimSuffix(strings.TrimPrefix(record, "\ufeff"), "\n"), "\r")
 	d.cells = d.cells[:0]
@@ -82,7 +82,7 @@ func (d *decoder) split(record string) error {
 	for last := false; !last; count++ {
 		field, ends, err := d.csv.Next()
 		if err != nil {
-			return errors.New("a quoted cell of the CSV does not end in its record; it may have had a line break")
+			return errors.New("a quoted CSV field is not closed; the record may have been split at a line break")
 		}
 		last = ends
 		if count < wanted {
@@ -93,7 +93,7 @@ func (d *decoder) split(record string) error {
 	case d.csv.Left() > 0:
 		return errors.New("the record has more than one row of CSV")
 	case count != wanted:
-		return fmt.Errorf("the number of cells in the CSV is %d, but that of the columns is %d", count, wanted)
+		return fmt.Errorf("the CSV record has %d fields instead of %d", count, wanted)
 	}
 	return nil
 }

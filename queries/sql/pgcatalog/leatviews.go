@@ -107,7 +107,7 @@ func (l *leatRows) Add(r map[string]any) error {
 		l.textBytes += len(v.Str)
 	}
 	if l.textBytes > maxTextBytes || l.cells > maxCells {
-		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a statement reads at most %d values and %d MiB of %s",
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a statement can read at most %d values and %d MiB of %s",
 			maxCells, maxTextBytes>>20, leatSchema).
 			WithHint("Select fewer columns, or name the views, as in WHERE name = 'totals'.")
 	}

@@ -142,7 +142,7 @@ func (b *builder) build(made contents) ([][]codecs.Value, error) {
 
 func (b *builder) proceed() error {
 	if b.cells > maxCells {
-		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a statement reads at most %d values of the catalogue",
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a statement can read at most %d values of the catalogue",
 			maxCells).WithHint("Select fewer columns, or name the tables, as in WHERE table_name = 'orders'.")
 	}
 	return b.source.Proceed(b.cells * cellBytes)

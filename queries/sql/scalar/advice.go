@@ -79,7 +79,7 @@ func explained(err error, name string, candidates []*signature) error {
 		for _, s := range candidates {
 			forms = append(forms, s.text(name))
 		}
-		return e.WithHint("%s There is %s.", e.Hint, strings.Join(forms, "; "))
+		return e.WithHint("%s Available: %s.", e.Hint, strings.Join(forms, "; "))
 	case suggest.Instead(volatile, name) != "":
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s() is not supported, because results must be repeatable",
 			name).WithHint("%s", suggest.Instead(volatile, name))

@@ -111,7 +111,7 @@ const (
 )
 
 var errTooLong = sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "requested length too large").
-	WithHint("The result of a function has at most %d bytes.", maxBytes)
+	WithHint("The result of a function can have at most %d bytes.", maxBytes)
 
 // spendBytes counts the work for a result of some size. A function calls it beforehand if the result may be many times
 // as long as the arguments.

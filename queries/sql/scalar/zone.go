@@ -43,7 +43,7 @@ func (s *Session) parse(t sqltype.Type, text string) (codecs.Value, error) {
 	v, err := t.ParseIn(text, s.Zone)
 	if s.Literals == LiteralsToStore && err == nil && v != inUTC {
 		return v, sqlstate.Errorf(sqlstate.FeatureNotSupported,
-			"outside the time zone UTC, a time in a view or a default needs an offset").
+			"a time in a view or a default needs an offset, unless the time zone is UTC").
 			WithHint("Write '%.200s'.", t.FormatIn(v, s.Style))
 	}
 	s.usedZone = s.usedZone || v != inUTC

@@ -153,7 +153,7 @@ func (v *Values) All() []Setting {
 // With returns the settings after SET. A client may invent names that have a dot.
 func (v *Values) With(name, value string) (*Values, error) {
 	if len(name)+len(value) > maxTextBytes {
-		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a setting has at most %d bytes", maxTextBytes)
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a setting can have at most %d bytes", maxTextBytes)
 	}
 	next := *v.orDefaults()
 	switch d, err := find(name); {

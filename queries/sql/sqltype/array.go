@@ -136,9 +136,9 @@ func (a Array) appendTo(dst []byte, brackets string, element func([]byte, codecs
 func (t Type) CheckDimensions(n int) error {
 	switch {
 	case n > MaxDimensions:
-		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "an array has at most %d dimensions", MaxDimensions)
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "an array can have at most %d dimensions", MaxDimensions)
 	case n > 1 && t.Base == JSONB:
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "an array of jsonb has only one dimension").
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "an array of jsonb can have only one dimension").
 			WithHint("Use jsonb_build_array.")
 	}
 	return nil

@@ -117,7 +117,7 @@ func CheckCreatorMayRead(q *catalogue.Query, newSpec *plan.Query) error {
 	present := TouchedByVersion(q).Topics
 	for _, topic := range touchedBy(newSpec, nil).Topics {
 		if !slices.Contains(present, topic) && !creatorCovers(q, topic) {
-			return fmt.Errorf("it would read topic %q, which the token that has created it does not cover", topic)
+			return fmt.Errorf("it would read topic %q, which the token that created it does not cover", topic)
 		}
 	}
 	return nil

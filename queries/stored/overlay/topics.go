@@ -132,7 +132,7 @@ func (t *Topics) CreateTopicWith(
 	_ context.Context, name string, partitions int32, hash bus.KeyHash, settings bus.TopicSettings,
 ) (bus.Topic, error) {
 	if _, exists := t.Topic(name); exists {
-		return bus.Topic{}, fault.New(fault.Conflict, "topic_exists", "topic %q exists", name)
+		return bus.Topic{}, fault.New(fault.Conflict, "topic_exists", "topic %q already exists", name)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

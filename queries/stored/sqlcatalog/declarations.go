@@ -46,7 +46,7 @@ func decode(doc bus.Doc) (*sqltable.Definition, error) {
 		return nil, err
 	}
 	if d.Version > declarationVersion {
-		return nil, fault.New(fault.Unavailable, "not_ready", "%q has been declared by a later release: upgrade this node",
+		return nil, fault.New(fault.Unavailable, "not_ready", "%q was declared by a later release: upgrade this node",
 			d.Name)
 	}
 	return &d.Definition, nil
@@ -129,7 +129,7 @@ func (c *Catalog) Prepare(
 		return nil, err
 	}
 	if IsTooLarge(d) {
-		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a declaration has at most %d KiB",
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a declaration can have at most %d KiB",
 			maxDeclarationBytes>>10)
 	}
 	if err := c.checkFree(d, replace); err != nil || d.Kind != sqltable.Declared {
@@ -181,7 +181,8 @@ func (c *Catalog) checkFree(d *sqltable.Definition, replace bool) error {
 	}
 	docs, err := c.config.Docs.Docs(bus.MetaShard, declarationPrefix)
 	if len(docs) >= maxDeclarations {
-		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "there are %d tables and views already", maxDeclarations)
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the limit of %d tables and views has been reached",
+			maxDeclarations)
 	}
 	return err
 }
@@ -253,7 +254,8 @@ func takePartitions(d *sqltable.Definition) (int32, error) {
 	}
 	n, err := strconv.Atoi(cmp.Or(d.Option("partitions"), string(d.Options["partitions"]), "1"))
 	if err != nil || n < 1 || n > maxPartitions {
-		return 0, sqlstate.Errorf(sqlstate.InvalidParameterValue, `"partitions" is a number from 1 to %d`, maxPartitions)
+		return 0, sqlstate.Errorf(sqlstate.InvalidParameterValue, `"partitions" must be a number from 1 to %d`,
+			maxPartitions)
 	}
 	d.Options = maps.Clone(d.Options)
 	delete(d.Options, "partitions")

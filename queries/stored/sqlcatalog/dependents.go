@@ -108,8 +108,8 @@ func (c *Catalog) describeOutdated(name string) string {
 	if changed == nil || c.awaitsWriter(q, map[string]bool{}) {
 		return ""
 	}
-	return fmt.Sprintf(`view %q is outdated, because it runs with an earlier definition of %s %q; `+
-		`running its CREATE OR REPLACE MATERIALIZED VIEW again computes it with the present one`, name, changed[0].Kind, changed[0].Name)
+	return fmt.Sprintf(`view %q is outdated, because it runs with an earlier definition of %s %q; run its CREATE OR `+
+		`REPLACE MATERIALIZED VIEW again to use the current definition`, name, changed[0].Kind, changed[0].Name)
 }
 
 // awaitsWriter reports whether a query is going to be rebuilt, because one that it depends on is.

@@ -48,7 +48,8 @@ func (c *Catalog) CreateSchema(ctx context.Context, name string) error {
 		case IsBuiltIn(name), slices.ContainsFunc(docs, func(d bus.Doc) bool { return d.Key == schemaPrefix+name }):
 			return true, sqlstate.Errorf(sqlstate.DuplicateSchema, "schema %q already exists", name)
 		case len(docs) >= maxDeclarations:
-			return true, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "there are %d schemas already", maxDeclarations)
+			return true, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the limit of %d schemas has been reached",
+				maxDeclarations)
 		}
 		t.Puts = []bus.Doc{{Key: schemaPrefix + name, Value: []byte("{}")}}
 		return false, err

@@ -35,7 +35,8 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 	}
 	accepted, all := w.acceptOffers(ctx, lock.Ends())
 	// Answer the accepted offers even after a panic, because their statements wait without a timeout.
-	outcome := error(fault.New(fault.Timeout, codeUnknownOutcome, "the statement that shared its lock has crashed"))
+	outcome := error(fault.New(fault.Timeout, codeUnknownOutcome, "another statement in the same batch of writes has "+
+		"crashed"))
 	defer func() { answerOffers(accepted, outcome) }()
 	w.prepareEarly(ctx, lock, all)
 	err = w.appendAll(ctx, lock, all)

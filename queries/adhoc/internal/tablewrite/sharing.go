@@ -89,7 +89,7 @@ func (a *Attempt) include(other *Attempt) {
 // nothing was committed, each of them retries by itself, because the error may concern only the accepting statement.
 func answerOffers(accepted []*offer, outcome error) {
 	if outcome != nil && fault.KindOf(outcome) != fault.Timeout {
-		outcome = fault.New(fault.Conflict, bus.CodeLockLost, "the statement that shared its lock has failed")
+		outcome = fault.New(fault.Conflict, bus.CodeLockLost, "another statement in the same batch of writes has failed")
 	}
 	for _, o := range accepted {
 		o.outcome <- outcome

@@ -85,7 +85,7 @@ func (w *Writer) Write(ctx context.Context, topic bus.Topic, s Statement) error 
 	if err != nil && one.contended && errors.Is(ctx.Err(), context.DeadlineExceeded) &&
 		fault.KindOf(err) != fault.Timeout {
 		return sqlstate.Errorf(sqlstate.SerializationFailure,
-			"nothing was written, because other writes to the table did not end within the time limit of the statement").
+			"nothing was written, because the statement timed out while waiting for other writes to the table").
 			WithHint(`Run the statement again. %s shows the transactions that it may have waited for.`,
 				howto.ListTransactions)
 	}

@@ -31,7 +31,7 @@ func NewestEnds(
 	for _, m := range c.members {
 		switch {
 		case m.of != nil && m.of.wait.Change != "":
-			return nil, nil, fault.New(fault.Unavailable, "not_ready", "a table has just changed, so try again: %s",
+			return nil, nil, fault.New(fault.Unavailable, "not_ready", "a table has just changed (%s); try again",
 				m.of.wait.Change)
 		case m.of != nil && m.of.isWhole(m), m.of == nil && !cut.Lacks(m.Source.Writer.ID):
 			ends[m.Topic] = m.Limit

@@ -212,7 +212,7 @@ func (s *Store) applied(ctx context.Context, p *pendingCommit, prevVersion uint6
 	case version == prevVersion:
 		return false, nil
 	}
-	return false, fault.New(fault.Conflict, "fenced", "query %q is run by another owner", s.Query)
+	return false, fault.New(fault.Conflict, "fenced", "query %q has been taken over by another node or restarted", s.Query)
 }
 
 // FinishOldest waits until the oldest pending epoch commit is durable. If that commit fails, FinishOldest also waits

@@ -128,7 +128,8 @@ func (s *Store) UnlessFenced(err error) error {
 		return nil
 	}
 	if doc, failed := s.Docs.Doc(s.Shard, checkpoint.Key(s.ID)); failed == nil && doc.Version != s.version {
-		return fault.New(fault.Conflict, "fenced", "query %q is run by another owner: %v", s.Query, err)
+		return fault.New(fault.Conflict, "fenced", "query %q has been taken over by another node or restarted: %v",
+			s.Query, err)
 	}
 	return err
 }
@@ -192,7 +193,7 @@ func (s *Store) CheckOwner() error {
 		return err
 	}
 	if stored.Owner != s.Owner {
-		return fault.New(fault.Conflict, "fenced", "query %q is run by another owner", s.Query)
+		return fault.New(fault.Conflict, "fenced", "query %q has been taken over by another node or restarted", s.Query)
 	}
 	s.confirmed.Store(doc.Version)
 	return nil

@@ -110,7 +110,7 @@ func (g *TopicWatch) checkSourceOrder() error {
 	p := g.Plan
 	saved := g.Saved.Sources
 	if len(saved) > 0 && len(saved) != len(p.Sources) {
-		return fmt.Errorf("the state is that of %d sources, and the plan has %d", len(saved), len(p.Sources))
+		return fmt.Errorf("the saved state has %d sources, but the plan has %d", len(saved), len(p.Sources))
 	}
 	var ids []uint64
 	names := p.Topics()
@@ -142,8 +142,8 @@ func (g *TopicWatch) CheckReplaced() error {
 				return errDeletedMeanwhile(topic.Name)
 			}
 			return fault.New(fault.NotFound, "unknown_topic",
-				"source topic %q was deleted; the topic that has its name now is another one: "+
-					"%s starts the query over with it", topic.Name, howto.RestartQuery.For(p.Name))
+				"source topic %q was deleted and created again: %s starts the query over with the new topic",
+				topic.Name, howto.RestartQuery.For(p.Name))
 		}
 	}
 	return nil

@@ -109,7 +109,8 @@ func (w *Watch) laggingWriter() (string, error) {
 				return "", err
 			}
 			if !saved.Completed && saved.WholeMs != 0 && saved.WholeMs <= t.stored.LeftMs {
-				return fmt.Sprintf("query %q does not have the present labels of table %s yet", writer.Name, t.stored.Name), nil
+				return fmt.Sprintf("query %q does not have the current enum labels of table %s yet",
+					writer.Name, t.stored.Name), nil
 			}
 		}
 	}

@@ -52,7 +52,7 @@ func (p *Pattern) CheckReadable() error {
 	}
 	narrow := func(it *item) bool { return it.count == 5 && it.kind == name && it.field != era && it.field != quarter }
 	if p.contains(p.items, narrow) {
-		return errors.New("a single letter does not tell which month or weekday is meant: write MMM or EEE")
+		return errors.New("a single letter does not identify a month or a weekday: write MMM or EEE")
 	}
 	return nil
 }

@@ -119,7 +119,7 @@ func (c *compiler) quoted() (string, error) {
 			return text, nil
 		}
 	}
-	return "", errors.New("the format has a ' without another one")
+	return "", errors.New("the format has an unclosed '")
 }
 
 // letters parses a run of the same letter, with the run of p before it.

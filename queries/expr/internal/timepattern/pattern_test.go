@@ -111,7 +111,7 @@ func TestMessages(t *testing.T) {
 	for pattern, want := range map[string]string{
 		"yyyy-MM-ddTHH": "written 'T'", "ddd": "at most 2 d", "zzzz": "not available", "v": "not available",
 		"B": "not available", "F": "not available", "V": "VV", "OO": "O or OOOO", "cc": "c or cccc", "p-": "pads",
-		"'a": "without another one", "YYYY-MM-dd": "the year is yyyy", "yyyy-ww": "which is YYYY", "yyyy W": "W cannot",
+		"'a": "an unclosed '", "YYYY-MM-dd": "the year is yyyy", "yyyy-ww": "which is YYYY", "yyyy W": "W cannot",
 		"yyyy MMMMM": "single letter", "yyyy-MM-DD": "day of the year", "YYYY-ww": "from Sunday", "MMM d": "has no year",
 		"yyyy hh:mm": "AM and PM", "yyyy-MM-dd[ HH:mm]": "", "EEE h:mm a": "",
 		"dd.mm.yyyy": "the month is MM", "yyyy-mm": "the month is MM", "yyyy-mm-dd HH:mm": "the month is MM",

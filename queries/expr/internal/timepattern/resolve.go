@@ -14,7 +14,7 @@ import (
 // maxYear keeps all results far from an overflow.
 const maxYear = 999_999
 
-var errNoZone = errors.New("the text has no time zone: the last argument of parse_time() names one")
+var errNoZone = errors.New("the text has no time zone: pass one as the last argument of parse_time()")
 
 // resolve returns the result of Parse.
 func (r *reading) resolve(in *time.Location) (int64, error) {

@@ -217,7 +217,7 @@ func byShortName(local int64, name string, ofCall *time.Location) (int64, error)
 		result, found = unix, true
 	}
 	if !found {
-		return 0, fmt.Errorf("several zones are called %s: the last argument of parse_time() says which one is meant", name)
+		return 0, fmt.Errorf("several zones are called %s: pass the zone as the last argument of parse_time()", name)
 	}
 	return result, nil
 }

@@ -133,7 +133,7 @@ func ReplayWarning(topics bus.Topics, v *catalogue.Query, saved *checkpoint.Chec
 		return ""
 	}
 	slices.Sort(names)
-	return fmt.Sprintf("the query has not saved its state, and needs its last records to compute it again; no records "+
-		"of %s from there on are deleted or compacted until the query has continued, or is restarted or deleted",
+	return fmt.Sprintf("the query has not saved its state, and needs its last records to compute it again; these "+
+		"records of %s are not deleted or compacted until the query has continued, or is restarted or deleted",
 		spec.QuotedList(slices.Compact(names)))
 }

@@ -115,7 +115,7 @@ func (l *Linter) RecordWarnings(ctx context.Context) spec.Warnings {
 func sourceWarnings(q *lower.Query) (warnings spec.Warnings) {
 	if w := q.Writer(); w != nil && w.Silent {
 		warnings = append(warnings, fmt.Sprintf(`query %q writes no rows, because without "ttl" none of its groups ends: `+
-			`give it "emit": "changes"`, w.Name))
+			`add "emit": "changes"`, w.Name))
 	}
 	return warnings
 }

@@ -90,7 +90,7 @@ func (l *Linter) missingResults(s *Source) (warnings spec.Warnings) {
 		if w.Table {
 			kept += ", and the last window of each group before them"
 		}
-		warnings = append(warnings, fmt.Sprintf(`the first results of query %q have been trimmed, so this query begins `+
+		warnings = append(warnings, fmt.Sprintf(`the first results of query %q have been deleted, so this query begins `+
 			`with %s; "results" in the spec of %[1]q says how long they are kept`, w.Name, kept))
 	}
 	if !s.Awaited || w.Table || w.WindowMs > 0 {

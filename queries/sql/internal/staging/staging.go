@@ -150,7 +150,7 @@ func (s *stager) rowsOf(n *logical.Node) (r rows) {
 	}
 	r.of = n
 	if len(r.node.Key) > maxKeyColumns {
-		logical.Refuse(logical.TooComplex("it takes more than %d columns to tell the rows apart", maxKeyColumns))
+		logical.Refuse(logical.TooComplex("the key of the rows would have more than %d columns", maxKeyColumns))
 	}
 	return r
 }
@@ -189,7 +189,7 @@ func (s *stager) numbering(e *relation.Expr) func(scalar.ColumnID) int {
 	return func(cell scalar.ColumnID) int {
 		id, known := s.cells[cell]
 		if !known {
-			logical.Refuse(sqlstate.Errorf(sqlstate.GroupingError, "an aggregate is used within the rows that it aggregates"))
+			logical.Refuse(sqlstate.Errorf(sqlstate.GroupingError, "an aggregate cannot be used in its own input"))
 		}
 		at := slices.Index(e.Inputs, id)
 		if at < 0 {
@@ -217,7 +217,7 @@ func (s *stager) check(list ...*scalar.Expr) {
 		s.Spend(e.Size())
 		if logical.UsesNow(e) {
 			logical.Refuse(sqlstate.At(sqlstate.Errorf(sqlstate.FeatureNotSupported,
-				"a continuous query can use the present time only to filter rows").
+				"a continuous query can use the current time only to filter rows").
 				WithHint("Write WHERE at > now() - INTERVAL '1 hour', or use now() in the SELECT that reads the view."), s.NowAt))
 		}
 	}

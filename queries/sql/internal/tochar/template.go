@@ -24,7 +24,7 @@ type item struct {
 // split returns the items of a template. keyword reads one at the beginning of a text, and returns what follows.
 func split(template string, keyword func(string) (item, string)) (items []item, err error) {
 	if len(template) > maxTemplateBytes {
-		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a template has at most %d bytes", maxTemplateBytes)
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a template can have at most %d bytes", maxTemplateBytes)
 	}
 	for quoted := false; template != ""; {
 		if !quoted {
