@@ -1,6 +1,9 @@
 package arch
 
 import (
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -131,6 +134,22 @@ func TestImportRefusal(t *testing.T) {
 		if reason := importRefusal(c.pkg, c.imported); (reason == "") != c.allowed {
 			t.Errorf("%s imports %s: got the refusal %q, want allowed = %v", c.pkg, c.imported, reason, c.allowed)
 		}
+	}
+}
+
+// TestFoldersInArchitecture checks that the table in ARCHITECTURE.md has the enforced order.
+func TestFoldersInArchitecture(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile(filepath.Join(root, "ARCHITECTURE.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var listed []string
+	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z/]+)` \\|").FindAllSubmatch(page, -1) {
+		listed = append(listed, string(row[1]))
+	}
+	if !slices.Equal(listed, folders) {
+		t.Errorf("the table has %v, want %v", listed, folders)
 	}
 }
 
