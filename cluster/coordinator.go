@@ -25,7 +25,7 @@ func (h participantHost) FinishCreation(ctx context.Context, topic string) error
 }
 
 // coordinatorView is the node as the coordinator of transactions sees it. It implements transactions.Shards and
-// transactions.Topics.
+// transactions.PartitionResolver.
 type coordinatorView struct{ *Documents }
 
 func (v coordinatorView) Leads(shard uint64) bool { return v.shards.Leads(shard) }

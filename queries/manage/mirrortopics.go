@@ -22,7 +22,7 @@ type mirrorTopics struct {
 }
 
 // wireMirrors wraps config.Topics in mirrorTopics if there are Kafka sources. It must therefore run before the other
-// components are created.
+// parts are created.
 func (m *Manager) wireMirrors() {
 	c := &m.config
 	if c.MirrorSources == nil {

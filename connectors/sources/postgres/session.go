@@ -14,7 +14,7 @@ import (
 	"leat/internal/fault"
 )
 
-// session has the settings and the connections of a run, and owns its goroutines. Every part of the run embeds it, so
+// session has the settings and the connections of a run, and owns its goroutines. The parts of the run embed it, so
 // it must not refer to a part. Its fields are not assigned after the first goroutine has started.
 type session struct {
 	cdc.Run

@@ -179,7 +179,7 @@ func (b *Bus) Grow(name string, partitions int32) error {
 	return nil
 }
 
-// DeleteTopic implements queries.Topics.
+// DeleteTopic implements manage.TopicAdmin.
 func (b *Bus) DeleteTopic(_ context.Context, name string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -240,7 +240,7 @@ func (b *Bus) Topic(name string) (bus.Topic, bool) {
 	return bus.Topic{}, false
 }
 
-// InternalTopics implements queries.Topics.
+// InternalTopics implements manage.TopicAdmin.
 func (b *Bus) InternalTopics() map[string]uint64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -375,14 +375,14 @@ func (b *Bus) OffsetAtTime(name string, p int32, ms int64) (log.Offset, error) {
 // Barrier implements bus.Topics: everything is visible at once.
 func (b *Bus) Barrier(ctx context.Context, _ uint64, _ ...string) error { return ctx.Err() }
 
-// Doc implements queries.Documents.
+// Doc implements bus.Documents.
 func (b *Bus) Doc(shard uint64, key string) (bus.Doc, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.docs[docKey{shard, key}], nil
 }
 
-// Docs implements queries.Documents.
+// Docs implements bus.Documents.
 func (b *Bus) Docs(shard uint64, prefix string) ([]bus.Doc, error) {
 	return b.Stored(shard, prefix), nil
 }
@@ -401,7 +401,7 @@ func (b *Bus) Stored(shard uint64, prefix string) []bus.Doc {
 	return list
 }
 
-// DocsChanged implements queries.Documents.
+// DocsChanged implements bus.Documents.
 func (b *Bus) DocsChanged(shard uint64) <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -411,16 +411,16 @@ func (b *Bus) DocsChanged(shard uint64) <-chan struct{} {
 	return b.changed[shard]
 }
 
-// NewShard implements queries.Documents.
+// NewShard implements source.ShardedStore.
 func (b *Bus) NewShard(string) uint64 { return DataShard }
 
 // UsableShards returns the only shard that new queries get.
 func (b *Bus) UsableShards() []uint64 { return []uint64{DataShard} }
 
-// DataShards implements queries.Documents. Tests move queries to the second one.
+// DataShards implements bus.ShardLister. Tests move queries to the second one.
 func (b *Bus) DataShards() []uint64 { return []uint64{DataShard, DataShard + 1} }
 
-// AddedShards implements queries.Documents.
+// AddedShards implements bus.ShardLister.
 func (b *Bus) AddedShards() []uint64 { return nil }
 
 // DataShard implements groups.Letters.

@@ -12,7 +12,7 @@ type TwoNodes struct {
 	Wake map[string]func(id string, watch time.Duration) bool
 }
 
-// LeaderName implements queries.Nodes.
+// LeaderName implements runner.Nodes.
 func (*TwoNodes) LeaderName(shard uint64) string {
 	if shard == DataShard+1 {
 		return "two"
@@ -20,10 +20,10 @@ func (*TwoNodes) LeaderName(shard uint64) string {
 	return "one"
 }
 
-// UsualLeaderName implements queries.Nodes.
+// UsualLeaderName implements runner.Nodes.
 func (n *TwoNodes) UsualLeaderName(shard uint64) string { return n.LeaderName(shard) }
 
-// WakeJobAt implements queries.Nodes.
+// WakeJobAt implements runner.Nodes.
 func (n *TwoNodes) WakeJobAt(_ context.Context, shard uint64, id string, watch time.Duration) {
 	if wake := n.Wake[n.LeaderName(shard)]; wake != nil {
 		wake(id, watch)
@@ -45,5 +45,5 @@ func (NodeLeaders) LeadersChanged() <-chan struct{} { return nil }
 // BothShards is a Bus in which new queries may go to both data shards.
 type BothShards struct{ *Bus }
 
-// UsableShards implements queries.Documents.
+// UsableShards implements bus.ShardLister.
 func (b BothShards) UsableShards() []uint64 { return b.DataShards() }

@@ -6,7 +6,7 @@ import (
 	"leat/log/bus"
 )
 
-// DeleteOwned implements source.Topics.
+// DeleteOwned implements source.TopicOwner.
 func (b *Bus) DeleteOwned(ctx context.Context, name string) error {
 	if t, ok := b.Topic(name); !ok || !t.Owned {
 		return nil
@@ -15,7 +15,7 @@ func (b *Bus) DeleteOwned(ctx context.Context, name string) error {
 	return nil
 }
 
-// ListTopics implements source.Topics.
+// ListTopics implements source.TopicOwner.
 func (b *Bus) ListTopics() (list []bus.Topic) {
 	for _, name := range b.TopicNames() {
 		if t, ok := b.Topic(name); ok && !t.Internal {
@@ -25,7 +25,7 @@ func (b *Bus) ListTopics() (list []bus.Topic) {
 	return list
 }
 
-// Locate implements source.Topics.
+// Locate implements source.TopicOwner.
 func (b *Bus) Locate(name string, _ int32) (bus.Location, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

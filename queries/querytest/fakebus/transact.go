@@ -32,7 +32,7 @@ var ErrKilled = errors.New("killed")
 
 var errUnknown = fault.New(fault.Timeout, "unknown_outcome", "the outcome is unknown")
 
-// Transact implements queries.Documents.
+// Transact implements bus.Documents.
 func (b *Bus) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 	if err := ctx.Err(); err != nil {
 		return bus.TxnResult{}, err

@@ -90,7 +90,7 @@ func (v *Values) Value(namespace, key string) (value []byte, version uint64, err
 	return held.value, held.version, nil
 }
 
-// ValueContext implements queries.Values.
+// ValueContext implements engine.Namespaces.
 func (v *Values) ValueContext(_ context.Context, namespace, key string) (value []byte, version uint64, err error) {
 	return v.Value(namespace, key)
 }
