@@ -205,9 +205,9 @@ func (t *writer) begin(ctx context.Context) error {
 }
 
 // Open finds or creates the topic of a sink, with as many partitions as the largest topic that the query reads.
-func Open(ctx context.Context, known interface {
-	Topic(name string) (bus.Topic, bool)
-}, topics Producer, name string, sources []string) (bus.Topic, error) {
+func Open(
+	ctx context.Context, known bus.TopicReader, topics Producer, name string, sources []string,
+) (bus.Topic, error) {
 	partitions := int32(1) // a query of constants has no source
 	for _, name := range sources {
 		source, ok := known.Topic(name)
