@@ -97,7 +97,7 @@ func (s *Service) Redefine(ctx context.Context, change Redefinition) (result Red
 	}
 	// Preparing a declaration may create its topic. Do that before the transaction, which blocks other changes.
 	if change.Declare != nil {
-		if err := s.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil {
+		if err := s.topics.Barrier(ctx, bus.MetaShard); err != nil {
 			return result, err
 		}
 		if replaced, declared, err = s.declare(ctx, &change, nil, nil); err != nil {

@@ -122,7 +122,7 @@ func errRebuildFailed(name, cause string) error {
 func (s *Service) AwaitSwitch(ctx context.Context, names []string) (pending []string, err error) {
 	// Poll, because the catalogue does not change when a rebuild fails or when the old version's logs are closed.
 	const failureCheck = 50 * time.Millisecond
-	if err := s.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil && ctx.Err() == nil {
+	if err := s.topics.Barrier(ctx, bus.MetaShard); err != nil && ctx.Err() == nil {
 		return nil, err
 	}
 	for {
