@@ -169,7 +169,7 @@ func (s *scratch) Barrier(ctx context.Context, _ uint64, _ ...string) error { re
 func (s *scratch) Doc(uint64, string) (bus.Doc, error) { return s.doc, nil }
 
 // Docs implements bus.Documents. A job lists no documents.
-func (s *scratch) Docs(uint64, string) ([]bus.Doc, error) { return nil, nil }
+func (s *scratch) Docs(uint64, string) ([]bus.Doc, error) { return nil, errors.ErrUnsupported }
 
 // DocsChanged implements bus.Documents. Nobody else changes the checkpoint.
 func (s *scratch) DocsChanged(uint64) <-chan struct{} { return nil }

@@ -131,7 +131,7 @@ func (c *stateCopy) Barrier(ctx context.Context, _ uint64, _ ...string) error { 
 func (c *stateCopy) Doc(uint64, string) (bus.Doc, error) { return c.doc, nil }
 
 // Docs implements bus.Documents. A job lists no documents.
-func (c *stateCopy) Docs(uint64, string) ([]bus.Doc, error) { return nil, nil }
+func (c *stateCopy) Docs(uint64, string) ([]bus.Doc, error) { return nil, errors.ErrUnsupported }
 
 // DocsChanged implements bus.Documents. Nobody else changes the checkpoint.
 func (c *stateCopy) DocsChanged(uint64) <-chan struct{} { return nil }
