@@ -133,7 +133,7 @@ func TestRefusedDefinitions(t *testing.T) {
 		isLoss              bool
 	}{
 		{"x.sql", "\nDROP TABLE log", "DIR/x.sql:2: a file of definitions can only create", false},
-		{"x.sql", "CREATE VIEW log AS SELECT 1", `"log" is defined in t.sql too`, false},
+		{"x.sql", "CREATE VIEW log AS SELECT 1", `"log" is also defined in t.sql`, false},
 		{"x.sql", "CREATE VIEW a AS TABLE b; CREATE VIEW b AS TABLE a", "does not exist", false},
 		{"x.sql", "CREATE TABLE raw (v int) WITH (partitions = 3)", "change both", false},
 		{"t.sql", "CREATE TABLE shop.orders (id int)", "the key of table", false},
