@@ -31,7 +31,7 @@ func TestKafkaSinkRefusals(t *testing.T) {
 			{`"kafka":"prod"`, 400, `"topic" is missing`},
 			{`"kafka":"","topic":"out"`, 400, "name of a connection"},
 			{`"kafka":"prod","topic":"leat_sinks"`, 400, "positions of sinks"},
-			{`"topic":"out","delivery":"at_least_once"`, 400, `goes with "kafka"`},
+			{`"topic":"out","delivery":"at_least_once"`, 400, `applies only to "kafka"`},
 			{out + `"delivery":"twice"`, 400, `"exactly_once" or`},
 			{out + `"key":["id","raw"]`, 400, `needs "key_format"`},
 			{out + `"key_format":"avro"`, 400, `needs a "key"`},
