@@ -5,10 +5,6 @@ import (
 	"strings"
 )
 
-// memberPrefix begins the text of a MemberError that has a path. It must not change, because sinks store that text as
-// the reason for a skipped row.
-const memberPrefix = "member "
-
 // MemberError is the error for a part of a row that does not match a schema.
 type MemberError struct {
 	Path   string // path of the part, in the notation of Path; empty for the row itself
@@ -43,12 +39,14 @@ func (e *MemberError) Error() string {
 	if e.Path == "" {
 		return "the row: " + e.Reason
 	}
-	return fmt.Sprintf(memberPrefix+"%q: %s", e.Path, e.Reason)
+	return fmt.Sprintf("field %q: %s", e.Path, e.Reason)
 }
 
-// IsMemberReason reports whether reason begins like the text of a MemberError that has a path. It is for stored
-// reasons, of which only the text remains.
-func IsMemberReason(reason string) bool { return strings.HasPrefix(reason, memberPrefix) }
+// IsMemberReason reports whether reason begins like the text of a MemberError that has a path. It is for the
+// reasons that sinks store for skipped rows. Releases up to 0.7 began them with "member".
+func IsMemberReason(reason string) bool {
+	return strings.HasPrefix(reason, `field "`) || strings.HasPrefix(reason, `member "`)
+}
 
 // Within adds a step at the beginning of the path, and returns e.
 func (e *MemberError) Within(s Step) *MemberError {

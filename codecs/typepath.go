@@ -99,7 +99,7 @@ func (w *walk) noField(path Path) error {
 	if len(w.objects) > 0 {
 		return e
 	}
-	what, lacks := "a record", "members"
+	what, lacks := "a record", "fields"
 	if w.number > 0 {
 		what = fmt.Sprintf("%q", NewPath(path.Steps()[:w.number]...))
 	}

@@ -280,7 +280,7 @@ func TestTypeOf(t *testing.T) {
 	for path, says := range map[string]string{
 		"amout":        `no field "amout" in the schema; did you mean "amount"?`,
 		"address.citi": `"address" has no such field; did you mean "city"?`,
-		"ts.x":         `"ts" is int and has no members`,
+		"ts.x":         `"ts" is int and has no fields`,
 		"address[0]":   `"address" is object and has no elements`,
 	} {
 		if _, err := cellsAt(s.Type(), codecstest.Paths(t, path)[0]); err == nil || !strings.Contains(err.Error(), says) {

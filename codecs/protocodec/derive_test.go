@@ -41,13 +41,13 @@ func TestSchemaOf(t *testing.T) {
 		{"recursive", loop, "  out_v v = 1;\n}\n\nmessage out_v {\n  out_v next = 1;\n}\n"},
 		{"map", dict(kinds(codecs.Int)), "  map<string, int64> v = 1;\n}\n"},
 		{"array", list(inner), "  repeated out_v v = 1;\n}\n\nmessage out_v {\n  bool b = 1;\n}\n"},
-		{"null", kinds(codecs.Null), `member "v": it is always null, for which Protobuf has no type`},
-		{"several", kinds(codecs.String, codecs.Bool), `member "v": it may be bool or string, for which Protobuf has no type`},
-		{"null inside", list(kinds(codecs.Int, codecs.Null)), `member "v[0]": it may be null, which Protobuf does not allow in lists and maps`},
-		{"list of lists", list(list(kinds(codecs.Int)).Without(codecs.Kinds(codecs.Null))), `member "v[0]": Protobuf does not allow a list or map directly inside a list or map`},
-		{"anything", codecs.UnknownType(), `member "v": its type is not known`},
-		{"any object", kinds(codecs.Object), `member "v": its type is not known`},
-		{"map of anything", dict(codecs.UnknownType()), `member "v": its type is not known`},
+		{"null", kinds(codecs.Null), `field "v": it is always null, for which Protobuf has no type`},
+		{"several", kinds(codecs.String, codecs.Bool), `field "v": it may be bool or string, for which Protobuf has no type`},
+		{"null inside", list(kinds(codecs.Int, codecs.Null)), `field "v[0]": it may be null, which Protobuf does not allow in lists and maps`},
+		{"list of lists", list(list(kinds(codecs.Int)).Without(codecs.Kinds(codecs.Null))), `field "v[0]": Protobuf does not allow a list or map directly inside a list or map`},
+		{"anything", codecs.UnknownType(), `field "v": its type is not known`},
+		{"any object", kinds(codecs.Object), `field "v": its type is not known`},
+		{"map of anything", dict(codecs.UnknownType()), `field "v": its type is not known`},
 	} {
 		got, err := SchemaOf("out", objectOf(codecs.TypeField{Name: "v", Type: c.t}))
 		want := "syntax = \"proto3\";\n\nmessage out {\n" + c.want
@@ -62,7 +62,7 @@ func TestSchemaOf(t *testing.T) {
 		}
 	}
 	clash := objectOf(codecs.TypeField{Name: "a_b", Type: kinds(codecs.Int)}, codecs.TypeField{Name: "aB", Type: kinds(codecs.Int)})
-	if _, err := SchemaOf("out", clash); err == nil || err.Error() != `member "aB": it has the same JSON name in Protobuf as "a_b"` {
+	if _, err := SchemaOf("out", clash); err == nil || err.Error() != `field "aB": it has the same JSON name in Protobuf as "a_b"` {
 		t.Error(err)
 	}
 }
@@ -173,22 +173,22 @@ func TestTakes(t *testing.T) {
 		{"optional int32 v = 1;", member(codecs.UnknownType()), "", ""},
 		{"optional int32 v = 1;", objectOf(), "", ""},
 		{"required int32 v = 1;", objectOf(), `the row: the schema p.R requires the field "v", and the rows lack it`, "the row: "},
-		{"required int32 v = 1;", member(kinds(codecs.Int, codecs.Null)), `member "v": it may be null, and the schema has int32 without presence`, ""},
-		{"required int32 v = 1;", member(kinds(codecs.Null)), `member "v": it may be null`, `member "v": it may be null`},
-		{"optional int32 v = 1;", member(kinds(codecs.Float)), `member "v": float where the schema has int32`, ""},
-		{"optional int32 v = 1;", member(kinds(codecs.String)), `member "v": string where the schema has int32`, `member "v": string`},
-		{"optional int64 v = 1;", member(kinds(codecs.String)), `member "v": string where the schema has int64`, ""},
-		{"optional bytes v = 1;", member(kinds(codecs.String)), `member "v": string where the schema has bytes`, ""},
-		{"repeated int32 v = 1;", member(ints), `member "v[0]": it may be null`, ""},
-		{"repeated int32 v = 1;", member(kinds(codecs.Int)), `member "v": int where the schema has a list`, `member "v": int where`},
-		{"map<string, int32> v = 1;", member(objectOf(codecs.TypeField{Name: "x", Type: kinds(codecs.Bool)})), `member "v.x": bool where`, `member "v.x": bool where`},
-		{"map<int32, int32> v = 1;", member(&codecs.Type{Kinds: codecs.Kinds(codecs.Object), Values: kinds(codecs.Int)}), `member "v": an object with arbitrary fields where`, ""},
+		{"required int32 v = 1;", member(kinds(codecs.Int, codecs.Null)), `field "v": it may be null, and the schema has int32 without presence`, ""},
+		{"required int32 v = 1;", member(kinds(codecs.Null)), `field "v": it may be null`, `field "v": it may be null`},
+		{"optional int32 v = 1;", member(kinds(codecs.Float)), `field "v": float where the schema has int32`, ""},
+		{"optional int32 v = 1;", member(kinds(codecs.String)), `field "v": string where the schema has int32`, `field "v": string`},
+		{"optional int64 v = 1;", member(kinds(codecs.String)), `field "v": string where the schema has int64`, ""},
+		{"optional bytes v = 1;", member(kinds(codecs.String)), `field "v": string where the schema has bytes`, ""},
+		{"repeated int32 v = 1;", member(ints), `field "v[0]": it may be null`, ""},
+		{"repeated int32 v = 1;", member(kinds(codecs.Int)), `field "v": int where the schema has a list`, `field "v": int where`},
+		{"map<string, int32> v = 1;", member(objectOf(codecs.TypeField{Name: "x", Type: kinds(codecs.Bool)})), `field "v.x": bool where`, `field "v.x": bool where`},
+		{"map<int32, int32> v = 1;", member(&codecs.Type{Kinds: codecs.Kinds(codecs.Object), Values: kinds(codecs.Int)}), `field "v": an object with arbitrary fields where`, ""},
 		{"optional google.protobuf.Timestamp v = 1;", member(kinds(codecs.Int)), "", ""},
-		{"optional google.protobuf.Timestamp v = 1;", member(kinds(codecs.String)), `member "v": string where the schema has google.protobuf.Timestamp`, ""},
+		{"optional google.protobuf.Timestamp v = 1;", member(kinds(codecs.String)), `field "v": string where the schema has google.protobuf.Timestamp`, ""},
 		{"optional google.protobuf.Value v = 1;", member(kinds(codecs.String, codecs.Null)), "", ""},
 		{"optional google.protobuf.StringValue v = 1;", member(kinds(codecs.String, codecs.Null)), "", ""},
-		{"optional int32 w = 1;", member(kinds(codecs.Int)), `member "v": the schema p.R has no such field`, `member "v"`},
-		{"optional R v = 1;", member(objectOf(codecs.TypeField{Name: "x", Type: kinds(codecs.Int)})), `member "v.x": the schema p.R has no such field`, `member "v.x"`},
+		{"optional int32 w = 1;", member(kinds(codecs.Int)), `field "v": the schema p.R has no such field`, `field "v"`},
+		{"optional R v = 1;", member(objectOf(codecs.TypeField{Name: "x", Type: kinds(codecs.Int)})), `field "v.x": the schema p.R has no such field`, `field "v.x"`},
 	} {
 		m := parse(t, `syntax = "proto2"; package p; import "google/protobuf/timestamp.proto"; import "google/protobuf/struct.proto";
 			import "google/protobuf/wrappers.proto"; message R { `+c.field+` }`)

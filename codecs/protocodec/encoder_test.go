@@ -43,32 +43,32 @@ func TestEncodeRefuses(t *testing.T) {
 	t.Parallel()
 	e := NewEncoder(parse(t, encodeSchema))
 	for row, want := range map[string]string{
-		`{"i":2147483648}`:           `member "i": 2147483648 is out of the range of int32`,
-		`{"i":"1"}`:                  `member "i": string where the schema has int32`,
-		`{"i":1.5}`:                  `member "i": 1.5 is not a 64-bit integer`,
-		`{"u":-1}`:                   `member "u": -1 is out of the range of uint64`,
-		`{"u":18446744073709551616}`: `member "u": 18446744073709551616 is not a 64-bit integer`,
-		`{"u32":4294967296}`:         `member "u32": 4294967296 is out of the range of uint32`,
-		`{"f":1e39}`:                 `member "f": 1e39 is out of the range of float`,
-		`{"s":1}`:                    `member "s": int where the schema has string`,
-		`{"b":"?"}`:                  `member "b": a string that is not base64 where the schema has bytes`,
-		`{"e":"green"}`:              `member "e": "green" is not a value of p.E; did you mean "GREEN"?`,
-		`{"l":[1,null]}`:             `member "l[1]": null where the schema has int32`,
-		`{"l":{}}`:                   `member "l": object where the schema has a list`,
-		`{"m":{"a":"x"}}`:            `member "m.a": string where the schema has int32`,
-		`{"m":{"a":null}}`:           `member "m.a": null where the schema has int32`,
-		`{"bools":{"1":"ZERO"}}`:     `member "bools[\"1\"]": not a valid key for a map with keys of type bool`,
-		`{"ts":"now"}`:               `member "ts": "now" is not a time; write a time like "2024-03-05T14:07:00Z", or a number of milliseconds since 1970`,
-		`{"ts":true}`:                `member "ts": bool where the schema has google.protobuf.Timestamp`,
-		`{"ts":999999999999999}`:     `member "ts": 999999999999999 is out of the range of google.protobuf.Timestamp`,
-		`{"d":"1h"}`:                 `member "d": "1h" is neither a duration like 1.5s nor a number of milliseconds`,
-		`{"x":1,"y_name":"q"}`:       `member "y_name": it cannot be set together with "x", which is in the same oneof`,
-		`{"in":{"zzzzz":1}}`:         `member "in.zzzzz": the schema p.M has no such field`,
-		`{"optt":1}`:                 `member "optt": the schema p.M has no such field; did you mean "opt"?`,
-		`{"in":[]}`:                  `member "in": array where the schema has p.M`,
+		`{"i":2147483648}`:           `field "i": 2147483648 is out of the range of int32`,
+		`{"i":"1"}`:                  `field "i": string where the schema has int32`,
+		`{"i":1.5}`:                  `field "i": 1.5 is not a 64-bit integer`,
+		`{"u":-1}`:                   `field "u": -1 is out of the range of uint64`,
+		`{"u":18446744073709551616}`: `field "u": 18446744073709551616 is not a 64-bit integer`,
+		`{"u32":4294967296}`:         `field "u32": 4294967296 is out of the range of uint32`,
+		`{"f":1e39}`:                 `field "f": 1e39 is out of the range of float`,
+		`{"s":1}`:                    `field "s": int where the schema has string`,
+		`{"b":"?"}`:                  `field "b": a string that is not base64 where the schema has bytes`,
+		`{"e":"green"}`:              `field "e": "green" is not a value of p.E; did you mean "GREEN"?`,
+		`{"l":[1,null]}`:             `field "l[1]": null where the schema has int32`,
+		`{"l":{}}`:                   `field "l": object where the schema has a list`,
+		`{"m":{"a":"x"}}`:            `field "m.a": string where the schema has int32`,
+		`{"m":{"a":null}}`:           `field "m.a": null where the schema has int32`,
+		`{"bools":{"1":"ZERO"}}`:     `field "bools[\"1\"]": not a valid key for a map with keys of type bool`,
+		`{"ts":"now"}`:               `field "ts": "now" is not a time; write a time like "2024-03-05T14:07:00Z", or a number of milliseconds since 1970`,
+		`{"ts":true}`:                `field "ts": bool where the schema has google.protobuf.Timestamp`,
+		`{"ts":999999999999999}`:     `field "ts": 999999999999999 is out of the range of google.protobuf.Timestamp`,
+		`{"d":"1h"}`:                 `field "d": "1h" is neither a duration like 1.5s nor a number of milliseconds`,
+		`{"x":1,"y_name":"q"}`:       `field "y_name": it cannot be set together with "x", which is in the same oneof`,
+		`{"in":{"zzzzz":1}}`:         `field "in.zzzzz": the schema p.M has no such field`,
+		`{"optt":1}`:                 `field "optt": the schema p.M has no such field; did you mean "opt"?`,
+		`{"in":[]}`:                  `field "in": array where the schema has p.M`,
 		`[1]`:                        `the row: array where the schema has p.M`,
 		`{"i":1`:                     `the row: not valid JSON at offset 6: the text ends where "," or "}" is expected`,
-		strings.Repeat(`{"in":`, 101) + "{}" + strings.Repeat("}", 101): `member "` + strings.TrimSuffix(strings.Repeat("in.", 100), ".") + `": messages nested more than 100 deep`,
+		strings.Repeat(`{"in":`, 101) + "{}" + strings.Repeat("}", 101): `field "` + strings.TrimSuffix(strings.Repeat("in.", 100), ".") + `": messages nested more than 100 deep`,
 	} {
 		before := []byte("before")
 		got, err := e.AppendJSON(before, []byte(row))
@@ -88,7 +88,7 @@ func TestEncodeRow(t *testing.T) {
 		t.Errorf("% x, %v; want % x", got, err, want)
 	}
 	if got, err = e.AppendJSON(nil, []byte(`{"a": null}`)); got != nil || err == nil ||
-		err.Error() != `member "a": missing, and the schema requires it` {
+		err.Error() != `field "a": missing, and the schema requires it` {
 		t.Errorf("% x, %v", got, err)
 	}
 	s := compileText(t, `syntax = "proto3"; import "google/protobuf/struct.proto"; message R { google.protobuf.Struct s = 1; }`)

@@ -49,7 +49,7 @@ func TestSinkSchemas(t *testing.T) {
 				return fmt.Sprintf(`{"name":"q","source":{"topic":"delays"},"select":{%s},"sink":{"topic":"out","format":%q}}`, selects, format)
 			}
 			err := putSpec(t, c, "q", spec(`"origin":"origin"`))
-			if says := fmt.Sprint(err); !strings.Contains(says, `member "origin": its type is not known`) {
+			if says := fmt.Sprint(err); !strings.Contains(says, `field "origin": its type is not known`) {
 				t.Errorf("a type that is not known: %v", err)
 			}
 			if err := putSpec(t, c, "q", spec(`"origin":"string(origin)","late":"int(delay) > 15"`)); err != nil {

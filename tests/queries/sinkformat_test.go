@@ -35,7 +35,7 @@ func TestSinkFormatSpecs(t *testing.T) {
 		{`{"topic":"o","format":"avro","schema":"out-value:1"}`, "", 0, ""},
 		{`{"topic":"o","format":"avro","schema":{"type":"record","name":"R","fields":[{"name":"k","type":"string"},{"name":"w","type":"int"}]}}`, "", 0, ""},
 		{`{"topic":"o","format":"protobuf","schema":"syntax = \"proto3\"; message R { string k = 1; int64 w = 2; }"}`, "", 0, ""},
-		{`{"topic":"o","format":"avro"}`, "/select/k", fault.Unprocessable, `member "k": its type is not known; the schema of the sink is made`},
+		{`{"topic":"o","format":"avro"}`, "/select/k", fault.Unprocessable, `field "k": its type is not known; the schema of the sink is made`},
 		{`{"topic":"out","format":"protobuf"}`, "/sink/format", fault.Invalid, `the format is "protobuf"`},
 		{`{"topic":"o","format":"avro","schema":"none"}`, "/sink/schema", fault.Invalid, `there is no subject "none"`},
 		{`{"topic":"o","format":"avro","schema":"{\"type\":\"string\"}"}`, "/sink/schema", fault.Unprocessable, "object where the schema has string"},
@@ -57,7 +57,7 @@ func TestSinkFormatSpecs(t *testing.T) {
 	}
 	_, _, problems := names.Compile(t.Context(), []byte(`{"name":"q","source":{"topic":"in"},"select":{"k":"k","w":"w","nota":"1"},"sink":{"topic":"out","format":"avro","schema":"out-value"}}`))
 	if len(problems) != 1 || problems[0].Pointer != "/select/nota" || problems[0].Kind != fault.Invalid ||
-		!strings.Contains(problems[0].Message, `member "nota": the schema Out has no such field; did you mean "note"?`) {
+		!strings.Contains(problems[0].Message, `field "nota": the schema Out has no such field; did you mean "note"?`) {
 		t.Errorf("a member without a field: %v", problems)
 	}
 }

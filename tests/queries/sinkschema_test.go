@@ -120,10 +120,10 @@ func TestSinkSchemasRefused(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ spec, format, pointer, says string }{
 		{`"source":{"topic":"json"}`, "avro", "/sink/format", "its fields are not known; the schema of the sink is made"},
-		{`"source":{"topic":"json"},"group_by":["k"],"window":{"tumbling":"1h"},"aggregate":{"n":"count()"}`, "avro", "/group_by/0", `member "k": its type is not known`},
+		{`"source":{"topic":"json"},"group_by":["k"],"window":{"tumbling":"1h"},"aggregate":{"n":"count()"}`, "avro", "/group_by/0", `field "k": its type is not known`},
 		{`"source":{"topic":"json"},"group_by":["k"],"window":{"tumbling":"1h"},"aggregate":{"m":"max(v)"},"select":{"m":"m"}`, "protobuf", "/select/m", "its type is not known"},
-		{`"source":{"topic":"json"},"window":{"tumbling":"1h"},"aggregate":{"m":"collect(v)"}`, "protobuf", "/aggregate/m", `member "m[0]": its type is not known`},
-		{`"join":{"on":[["k","k"]],"window":{"tumbling":"1h"},"left":{"topic":"in"},"right":{"topic":"json"}}`, "avro", "/sink/format", `member "right": its type is not known`},
+		{`"source":{"topic":"json"},"window":{"tumbling":"1h"},"aggregate":{"m":"collect(v)"}`, "protobuf", "/aggregate/m", `field "m[0]": its type is not known`},
+		{`"join":{"on":[["k","k"]],"window":{"tumbling":"1h"},"left":{"topic":"in"},"right":{"topic":"json"}}`, "avro", "/sink/format", `field "right": its type is not known`},
 		{`"source":{"topic":"in"},"select":{"e":"either"}`, "protobuf", "/select/e", `it may be int or string, for which Protobuf has no type`},
 		{`"source":{"topic":"in"},"select":{"e":"k == \"a\" ? k : raw"}`, "avro", "/select/e", `it may be a string or bytes`},
 		{`"source":{"topic":"in"},"select":{"a b":"k","a_b":"k"}`, "avro", "/select/a b", `its name in a schema would be "a_b"`},
@@ -150,10 +150,10 @@ func TestSinkSchemaEvolves(t *testing.T) {
 		{"it takes the rows", `{"name":"k","type":"string"},{"name":"n","type":"int"}`, `"k":"k","n":"n"`, false, "", "", ""},
 		{"another type that is refused", `{"name":"k","type":"string"},{"name":"n","type":"int"}`, `"k":"k","n":"tags"`, true, "", "", "is not compatible"},
 		{"a new member", `{"name":"k","type":"string"}`, `"k":"k","n":"n"`, false, `{"name":"k","type":"string"},{"name":"n","type":["null","long"],"default":null}`,
-			`the schema out-value gets a new version, because of the output rows: member "n": the schema Out has no such field`, ""},
+			`the schema out-value gets a new version, because of the output rows: field "n": the schema Out has no such field`, ""},
 		{"a new member that is refused", `{"name":"k","type":"string"}`, `"k":"k","n":"n"`, true, "", "", `is not compatible with the earlier versions of "out-value": so it is`},
 		{"null", `{"name":"k","type":"boolean"}`, `"k":"ok"`, false, `{"name":"k","type":["null","boolean"],"default":null}`, `it may be null`, ""},
-		{"null that is refused", `{"name":"k","type":"boolean"}`, `"k":"ok"`, true, "", ` are skipped: member "k": it may be null`, ""},
+		{"null that is refused", `{"name":"k","type":"boolean"}`, `"k":"ok"`, true, "", ` are skipped: field "k": it may be null`, ""},
 	} {
 		_, registry, names := sinkSchemas(t)
 		registry.Put("out-value", "AVRO", strings.Replace(out, "%", c.before, 1))

@@ -127,7 +127,7 @@ func TestTypesOfASource(t *testing.T) {
 		for rest, want := range map[string]string{
 			followed + `,"filter":"totl > 1"`:                   `table public.t has no column totl; did you mean "total"?`,
 			followed + `,"filter":"zzz > 1"`:                    "it has id, total",
-			followed + `,"filter":"note.x > 1"`:                 "has no members",
+			followed + `,"filter":"note.x > 1"`:                 "has no fields",
 			followed + `,"filter":"operation() == 'c'"`:         `header("op")`,
 			`"source":{"topic":"shop.t","envelope":"debezium"}`: `leave "envelope" out`,
 			`"source":{"topic":"shop.t","format":"avro"}`:       `leave "format" out`,

@@ -197,7 +197,7 @@ func TestWildcardMasksFieldsOfSchemas(t *testing.T) {
 		s := newPassScene(t, codecs.FormatAvro, avroRecordOf(tripFields))
 		s.produce(trip)
 		for entry, want := range map[string]string{
-			`"stop.y":"1"`: "no field", `"stopp":false`: "no field", `"id.x":"1"`: "has no members",
+			`"stop.y":"1"`: "no field", `"stopp":false`: "no field", `"id.x":"1"`: "has no fields",
 			`"stops.x":"1"`: "through an array", `"n":"at.nanos"`: "read as whole milliseconds: write at",
 		} {
 			remedyIn(t, s.diagnostics(named("q", in+entry+"}")), want)

@@ -75,5 +75,5 @@ func (p *ParquetFile) Warnings() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("in %s of the rows a value does not fit its column and is in the column %q, the last "+
-		"for the member %s", usertext.Thousands(p.misfits.Rows), parquetfile.Rest, p.misfits.Member)}
+		"for the field %s", usertext.Thousands(p.misfits.Rows), parquetfile.Rest, p.misfits.Member)}
 }

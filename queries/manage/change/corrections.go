@@ -39,7 +39,7 @@ func retypedFields(
 	for _, before := range old.Row.Fields {
 		after, err := next.Row.At(codecs.MemberPath(before.Name))
 		if err == nil && before.Type.Logical == codecs.NoLogical && after.Logical != codecs.NoLogical {
-			warnings = append(warnings, fmt.Sprintf(`the member %q had no type in release 0.4, and gets the type %s by `+
+			warnings = append(warnings, fmt.Sprintf(`the field %q had no type in release 0.4, and gets the type %s by `+
 				`this rebuild: to keep texts, apply string() to its operands`, before.Name, after.Logical))
 		}
 	}

@@ -144,7 +144,7 @@ func (q *Query) KeyWarnings() (warnings spec.Warnings) {
 			text := fmt.Sprintf(`as in release 0.4, %s may replace each other: %s corrects that`,
 				fmt.Sprintf(format, args...), howto.RebuildQuery.For(q.Name))
 			if q.Sink.Member("key") != nil && !stage.lacksPresent {
-				text += `; if the "key" of the sink relies on that member, first give the member another name than the key ` +
+				text += `; if the "key" of the sink relies on that field, first give the field another name than the key ` +
 					`where it is added, pass the key on in "select", and use it in the sink`
 			}
 			warnings = append(warnings, text)
