@@ -116,7 +116,7 @@ func (r *consumption) appendEnd(out []byte) []byte {
 	return append(node.AppendStale(appendHolds(out, r.holds), r.stale), '}')
 }
 
-// appendHolds appends the member "held_by" unless there are no holds.
+// appendHolds appends the field "held_by" unless there are no holds.
 func appendHolds(out []byte, holds []*bus.Hold) []byte {
 	if len(holds) == 0 {
 		return out

@@ -26,7 +26,7 @@ import (
 //	{"heartbeat":{"next_offset":8}}
 //	{"ok":false,"error":…}                             last line after an error
 //
-// While the node is stale, "meta" and "heartbeat" have the member "stale". A heartbeat follows each change of that.
+// While the node is stale, "meta" and "heartbeat" have the field "stale". A heartbeat follows each change of that.
 //
 // With server-sent events, a message is the data of an unnamed event whose id is its offset.
 //

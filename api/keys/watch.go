@@ -23,7 +23,7 @@ import (
 //	{"heartbeat":{"version":9}}
 //	{"ok":false,"error":…}                                   last line after an error
 //
-// While the node is stale, "meta" and "heartbeat" have the member "stale". A heartbeat follows each change of that.
+// While the node is stale, "meta" and "heartbeat" have the field "stale". A heartbeat follows each change of that.
 //
 // With server-sent events, a change is the data of an unnamed event whose id is its cas. A heartbeat has an id too:
 // otherwise a client that reconnects could ask for changes that have been dropped, because other namespaces of the

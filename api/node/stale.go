@@ -78,7 +78,7 @@ func MarkStale(req *transport.Request, s *monitor.Stale) *monitor.Stale {
 	return s
 }
 
-// AppendStale appends the member "stale" to an open JSON object, unless s is nil.
+// AppendStale appends the field "stale" to an open JSON object, unless s is nil.
 func AppendStale(dst []byte, s *monitor.Stale) []byte {
 	if s == nil {
 		return dst

@@ -31,7 +31,7 @@ func (h *Handler) newWarnings(req *transport.Request, query string) func() []str
 	return func() []string { return told.News(h.caveats(grants, query)) }
 }
 
-// appendWarnings appends the member "warnings" to an object that has others, unless there are no warnings.
+// appendWarnings appends the field "warnings" to an object that has others, unless there are no warnings.
 func appendWarnings(object []byte, warnings []string) []byte {
 	if len(warnings) == 0 {
 		return object

@@ -31,10 +31,10 @@ import (
 //	{"complete":true,"next_offset":1}                      last, of a bounded run
 //	{"ok":false,"error":…}                                 last, of an error
 //
-// The member "warnings" reports each kind of row that the query has left out, once. It is in "meta", in "complete",
+// The field "warnings" reports each kind of row that the query has left out, once. It is in "meta", in "complete",
 // or in an extra heartbeat. Like every heartbeat, that is only sent when the client has all rows so far.
 //
-// While the node is stale, "meta" and "heartbeat" have the member "stale". A heartbeat follows each change of that.
+// While the node is stale, "meta" and "heartbeat" have the field "stale". A heartbeat follows each change of that.
 //
 // As server-sent events: the meta line is the data of the event "meta", a row is
 // the data of an unnamed event whose id is its offset, the others are the data of
@@ -178,7 +178,7 @@ func (f *resultStream) heartbeat() []byte {
 // explainTime limits the time that a heartbeat waits for its explanation.
 const explainTime = time.Second
 
-// appendNoRows appends the member "no_rows" to a heartbeat, unless the client already knows the reason.
+// appendNoRows appends the field "no_rows" to a heartbeat, unless the client already knows the reason.
 func (f *resultStream) appendNoRows(beat []byte) []byte {
 	ctx, cancel := context.WithTimeout(context.Background(), explainTime) // a stream outlives its request's context
 	defer cancel()

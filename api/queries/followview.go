@@ -24,8 +24,8 @@ import (
 //	{"heartbeat":{"offset":"7-2-176…"}}      likewise, after a time without changes
 //	{"ok":false,"error":…}                   last, of an error
 //
-// While the view is stale, "meta", "consistent" and "heartbeat" have the member "stale". When the query first leaves
-// out a kind of row, a "consistent" follows that has the member "warnings".
+// While the view is stale, "meta", "consistent" and "heartbeat" have the field "stale". When the query first leaves
+// out a kind of row, a "consistent" follows that has the field "warnings".
 //
 // A key is a string, because JavaScript would round large numbers in an array, and so merge different keys.
 //

@@ -52,7 +52,7 @@ func appendFrame(frames [][]byte, b []byte) [][]byte {
 	return append(frames, bytes.Clone(frame))
 }
 
-// appendValue appends the member "value", and the members that explain a null.
+// appendValue appends the field "value", and the members that explain a null.
 func (d *Decoder) appendValue(dst []byte, r log.Record) []byte {
 	row, reason := d.Rows.Row(r.Value)
 	deleted := r.Key != nil && debezium.IsTombstone(r.Value)
@@ -72,7 +72,7 @@ func (d *Decoder) appendValue(dst []byte, r log.Record) []byte {
 	return appendBase64(dst, `,"value_b64":"`, r.Value)
 }
 
-// appendKey appends the member "key" if there is one. Keys like 007 or true stay text.
+// appendKey appends the field "key" if there is one. Keys like 007 or true stay text.
 func (d *Decoder) appendKey(dst, key []byte) []byte {
 	if text, complete := d.Rows.Key(key); text != nil {
 		dst = append(append(dst, `,"key":`...), text...)

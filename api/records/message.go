@@ -68,7 +68,7 @@ func appendBase64(dst []byte, start string, value []byte) []byte {
 	return append(base64.StdEncoding.AppendEncode(append(dst, start...), value), '"')
 }
 
-// appendTextKey appends the member "key" unless key is nil, and also "key_b64" if it is not UTF-8.
+// appendTextKey appends the field "key" unless key is nil, and also "key_b64" if it is not UTF-8.
 func appendTextKey(dst, key []byte) []byte {
 	if key == nil {
 		return dst

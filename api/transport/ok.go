@@ -2,7 +2,7 @@ package transport
 
 import "slices"
 
-// OK is the member "ok" of an answer, which is always true.
+// OK is the field "ok" of an answer, which is always true.
 type OK struct{}
 
 // MarshalJSON implements json.Marshaler.

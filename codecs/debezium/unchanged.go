@@ -75,7 +75,7 @@ func HasUnchanged(v codecs.Value) bool {
 }
 
 // Unchanged returns the columns of a row, an Object, that have the placeholder. A row that has been taken out of its
-// envelope may be in the member "payload", beside its schema.
+// envelope may be in the field "payload", beside its schema.
 func Unchanged(row codecs.Value) (columns []codecs.Path) {
 	eachMember(row.Str, func(name string, from, to int) {
 		value, step := row.Str[from:to], codecs.Step{Member: strings.Clone(name)}

@@ -36,7 +36,7 @@ type content struct {
 	check *program
 }
 
-// isWellKnown reports whether ProtoJSON puts a message of type t into the member "value" of an Any.
+// isWellKnown reports whether ProtoJSON puts a message of type t into the field "value" of an Any.
 func (t *message) isWellKnown() bool { return t.special != general || t.any != nil }
 
 func typeNameOf(url string) string { return url[strings.LastIndexByte(url, '/')+1:] }

@@ -73,7 +73,7 @@ func (k Key) field(steps []codecs.Step) codecs.Value {
 	case v.Kind != codecs.Missing || len(steps) == 0:
 	case steps[0].Member == "payload" && len(steps) > 1: // the row is beside its schema
 		return k.field(steps[1:])
-	case steps[0].Member == "_id": // Debezium writes the _id of a MongoDB document as JSON text in the member "id"
+	case steps[0].Member == "_id": // Debezium writes the _id of a MongoDB document as JSON text in the field "id"
 		if id := valueIn(k.value, []codecs.Step{{Member: "id"}}); id.Kind == codecs.String {
 			if id, ok := parseJSON(id.Str); ok {
 				return valueIn(id, steps[1:])

@@ -127,7 +127,7 @@ func tablesOf(pins *sqltable.Pins) iter.Seq2[string, *sqltable.Definition] {
 	}
 }
 
-// declaresColumns reports whether the member "tables" of a spec has the columns of a table.
+// declaresColumns reports whether the field "tables" of a spec has the columns of a table.
 func declaresColumns(v *catalogue.Query, table string) bool {
 	var members struct {
 		Tables map[string]struct{ Columns any }

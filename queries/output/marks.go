@@ -29,7 +29,7 @@ func NameBesideMarks(name string, withKey bool) string {
 }
 
 // Marked returns a record of the result log as a row with the marks after its members. Only operators.WithdrawnMember
-// follows them, because readers expect it at the end. A row that is not an object becomes the member "value".
+// follows them, because readers expect it at the end. A row that is not an object becomes the field "value".
 func Marked(key, row []byte, offset log.Offset, lossy bool) []byte {
 	dst := append(make([]byte, 0, len(row)+64), '{')
 	add := func(name string, value []byte) {

@@ -7,7 +7,7 @@ import (
 	"leat/operators"
 )
 
-// A table warns about records that end with the member "withdrawn", so the marks come before it.
+// A table warns about records that end with the field "withdrawn", so the marks come before it.
 func TestMarked(t *testing.T) {
 	t.Parallel()
 	group := codecs.AppendKey(codecs.AppendKey(nil, codecs.NullValue()), codecs.IntValue(7))

@@ -9,7 +9,7 @@ import (
 	"leat/queries/spec"
 )
 
-// Kinds lists the kinds of targets that the member "sink" of a query may name. The first kind is the default: it reads
+// Kinds lists the kinds of targets that the field "sink" of a query may name. The first kind is the default: it reads
 // a sink in which no member selects a kind. Package connectors has the complete list, and whoever compiles a spec
 // passes it in.
 //
@@ -30,7 +30,7 @@ func (ks Kinds) Driver(to *Target) Driver {
 	return ks[at].Driver
 }
 
-// Description returns the member "sink" with its members. Those that select a kind come first.
+// Description returns the field "sink" with its members. Those that select a kind come first.
 func (ks Kinds) Description() spec.Member {
 	ks.require()
 	all := spec.Member{Name: "sink", About: "where rows go", Value: `{ "topic": "${}" }`}
@@ -53,7 +53,7 @@ func (ks Kinds) Description() spec.Member {
 	return all
 }
 
-// Read reads the member "sink" of a query. ok is false if it is no object.
+// Read reads the field "sink" of a query. ok is false if it is no object.
 func (ks Kinds) Read(r *spec.Reader, n *spec.Node) (t Target, ok bool) {
 	ks.require()
 	var forms, names []string

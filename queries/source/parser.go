@@ -95,7 +95,7 @@ func (p *Parser) Text(m Member, pointer string) (text string) {
 	return ""
 }
 
-// Alias returns the value of the member "as".
+// Alias returns the value of the field "as".
 func (p *Parser) Alias(m Member, pointer string) string {
 	alias := p.Text(m, pointer)
 	if alias != TopicPart(alias) {

@@ -8,7 +8,7 @@ const (
 	EnvelopeConnect  = "connect"  // a record is a row with a schema of Kafka Connect
 )
 
-// envelope reads the member "envelope" of a source, which may also be in its "table".
+// envelope reads the field "envelope" of a source, which may also be in its "table".
 func (p *parser) envelope(source *Node) (name string) {
 	for _, m := range []*Node{source.Member("envelope"), source.Member("table").Member("envelope")} {
 		switch {

@@ -95,12 +95,12 @@ func (p *Reader) SchemaOf(n *Node) string {
 	return text
 }
 
-// HasMessages reports whether the member "message" goes with a format.
+// HasMessages reports whether the field "message" goes with a format.
 func HasMessages(format string) bool {
 	return format == codecs.FormatAvro || format == codecs.FormatProtobuf
 }
 
-// MessageOf reads the member "message", which may be nil. allowed says whether the format may have messages.
+// MessageOf reads the field "message", which may be nil. allowed says whether the format may have messages.
 func (p *Reader) MessageOf(n *Node, allowed bool) string {
 	if n == nil {
 		return ""

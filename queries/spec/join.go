@@ -42,7 +42,7 @@ func (q *Query) VisibleSides() []string {
 	return names
 }
 
-// joins reads the member "join": a join, or a list of them.
+// joins reads the field "join": a join, or a list of them.
 func (p *parser) joins(n *Node) {
 	if n.Kind != codecs.Array || len(n.Children) == 0 {
 		p.join(n)
@@ -188,7 +188,7 @@ func (p *parser) joinLateness(n *Node) {
 	}
 }
 
-// joinTable reads {"ttl"}, the member "table" of the right side, which replaces the window.
+// joinTable reads {"ttl"}, the field "table" of the right side, which replaces the window.
 func (p *parser) joinTable(join, n *Node, j *Join) {
 	const form = `"table" must be an object like {"ttl": "30d"}, where "ttl" is how long a row stays valid unless it is ` +
 		`replaced; to join two tables that change, say "table": true on both sides; ` + StaticAdvice
@@ -211,7 +211,7 @@ func (p *parser) joinTable(join, n *Node, j *Join) {
 	}
 }
 
-// joinType reads the member "type" of a join, if it has one.
+// joinType reads the field "type" of a join, if it has one.
 func (p *parser) joinType(join *Node, j *Join) {
 	n := join.Member("type")
 	if n == nil {

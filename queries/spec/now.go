@@ -50,7 +50,7 @@ func (q *Query) rolls() bool {
 }
 
 // refuseRollingSide reports a join of streams in which a filter with now() has made a table of only one side. table is
-// the member "table" of the right side.
+// the field "table" of the right side.
 func (p *parser) refuseRollingSide(right *Source, table *Node) (refused bool) {
 	rightIsTable := right.Table != nil || table != nil && table.Member("ttl") == nil
 	if p.spec.Sources[0].rolls() && !rightIsTable && right.At != nil || !p.spec.overTables() && right.rolls() {

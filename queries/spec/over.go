@@ -10,7 +10,7 @@ import (
 	"leat/queries/relation"
 )
 
-// Over is the member "over", or an element of its list.
+// Over is the field "over", or an element of its list.
 type Over struct {
 	Per    []Field
 	By     []Ranked
@@ -27,7 +27,7 @@ type Over struct {
 // maxOvers is the maximum number of elements of "over".
 const maxOvers = 16
 
-// Overs reads the member "over" of a stage.
+// Overs reads the field "over" of a stage.
 func (p *Reader) Overs(q *Query, n *Node) (list []Over) {
 	const form = `"over" must be an object like {"per": "customer", "by": "created", "values": {"total": "sum(amount)"}}`
 	for _, m := range p.oneOrMore(n, maxOvers) {

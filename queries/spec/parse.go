@@ -31,7 +31,7 @@ type Environment struct {
 	Others Others           // nil if no other query can be read
 	Tables SourceTables     // nil if there are none
 	Rows   Describer        // needed only for queries with stages
-	SQL    func(*Statement) // binds the member "sql"; needed only for queries that have it
+	SQL    func(*Statement) // binds the field "sql"; needed only for queries that have it
 	// Limited means that the run ends and has a limit on its state, so the spec needs neither a limit nor a name.
 	Limited bool
 	// IsMirror reports whether a Kafka source writes a topic. It may be nil.
@@ -325,7 +325,7 @@ func (p *parser) running(n *Node) {
 	}
 }
 
-// emit reads the member "emit", which may be nil, and reports whether it asks for changes.
+// emit reads the field "emit", which may be nil, and reports whether it asks for changes.
 func (p *parser) emit(n *Node) bool {
 	s := p.spec
 	switch {

@@ -61,7 +61,7 @@ func (s *Source) readStage(from *Query) {
 	}
 }
 
-// tableOf reads the member "table" of a source, which may be nil.
+// tableOf reads the field "table" of a source, which may be nil.
 func (p *parser) tableOf(s *Source, n *Node) {
 	switch {
 	case n == nil, s.Rolling, s.InsertOnly, s.unknown && s.From != nil:

@@ -7,7 +7,7 @@ import (
 	"leat/queries/sql/sqltext"
 )
 
-// Reworded returns a stored spec with the member "sql" of another one, if the two statements differ only in comments,
+// Reworded returns a stored spec with the field "sql" of another one, if the two statements differ only in comments,
 // white space and the case of words. Otherwise it returns the stored spec itself. Both have to be valid.
 func Reworded(stored, other []byte) []byte {
 	left, _ := readDocument(stored)

@@ -8,7 +8,7 @@ import (
 	"leat/queries/expr"
 )
 
-// selects reads the member "select", which may be nil.
+// selects reads the field "select", which may be nil.
 func (p *parser) selects(n *Node) {
 	if n == nil {
 		return

@@ -8,7 +8,7 @@ type Copy struct {
 	At    *Node
 }
 
-// copies reads where late rows and dead letters are copied to. Package sink reads the member "sink".
+// copies reads where late rows and dead letters are copied to. Package sink reads the field "sink".
 func (p *parser) copies(root *Node) {
 	s := p.spec
 	s.Sink = root.Member("sink")
@@ -41,7 +41,7 @@ func (p *Reader) copyTo(n *Node, form string) *Copy {
 // MaxTopicName is the length of the longest name of a topic or namespace.
 const MaxTopicName = 249
 
-// TopicOf reads the member "topic" of n. It returns "" after a problem with its type.
+// TopicOf reads the field "topic" of n. It returns "" after a problem with its type.
 func (p *Reader) TopicOf(n *Node) string {
 	topic := n.Member("topic")
 	if topic == nil {

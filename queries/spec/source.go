@@ -97,7 +97,7 @@ func ReplacedByMaxDelay(source *Node) []string {
 	return slices.DeleteFunc(all, func(name string) bool { return source.Member(name) == nil })
 }
 
-// maxDelay reads the member "max_delay" of a source.
+// maxDelay reads the field "max_delay" of a source.
 func (p *parser) maxDelay(source *Node, topic string) (ms int64) {
 	m := source.Member("max_delay")
 	if m == nil {

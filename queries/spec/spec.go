@@ -16,7 +16,7 @@ type Query struct {
 	Name            string
 	Stages          []*Query       // those that the query reads, directly or not, each after the ones that it reads
 	Sources         []Source       // one source, or those of the joins, the left side first; see also Topics
-	SQL             *Node          // the member "sql", which takes the place of all steps; nil if there is none
+	SQL             *Node          // the field "sql", which takes the place of all steps; nil if there is none
 	Join            *Join          // nil = there is one source
 	Steps           map[string]any // by member: what Step.Read has returned
 	Namespaces      []string       // key-value namespaces that steps read
@@ -63,7 +63,7 @@ type Query struct {
 // Reporter collects further problems with the query.
 func (q *Query) Reporter() *Reporter { return &Reporter{doc: q.doc} }
 
-// Source is the member "source".
+// Source is the field "source".
 type Source struct {
 	Topic string
 	// Writer is set if Topic has the results of another query. Such a source is the only one of an implicit stage.
@@ -103,7 +103,7 @@ type Source struct {
 	Versioned bool
 	// Static means that the source is the right side of a join with relation.Reach.Static.
 	Static bool
-	// SQLName is the name by which the member "sql" reads the rows; "" if it does not.
+	// SQLName is the name by which the field "sql" reads the rows; "" if it does not.
 	SQLName string
 
 	At *Node // nil if this side of the join is missing
@@ -111,7 +111,7 @@ type Source struct {
 	unknown bool // it reads a stage or a query that could not be parsed, see Query.readsUnknown
 }
 
-// Join is the member "join", or an element of its list. Its sides are in Query.Sources.
+// Join is the field "join", or an element of its list. Its sides are in Query.Sources.
 type Join struct {
 	As   string // the member of the joined row that has the right row
 	Next *Join  // joins the joined rows with the next source; nil = none
@@ -124,7 +124,7 @@ type Join struct {
 	relation.Reach
 }
 
-// Distinct is the member "distinct": a row is dropped if another row with the same key has passed less than WithinMs
+// Distinct is the field "distinct": a row is dropped if another row with the same key has passed less than WithinMs
 // before it.
 type Distinct struct {
 	By       []Field
@@ -140,7 +140,7 @@ type Field struct {
 	At *Node
 }
 
-// Filter is a condition, such as the member "filter", in one of its two forms.
+// Filter is a condition, such as the field "filter", in one of its two forms.
 type Filter struct {
 	Expr       string      // for a list, its equivalent if it has only expressions, and otherwise ""
 	Conditions []Condition // all must hold

@@ -11,7 +11,7 @@ import (
 	"leat/queries/sql/sqlstate"
 )
 
-// SQLProblem describes a problem with the member "sql". Position is the offset of a byte in the statement plus 1. It is
+// SQLProblem describes a problem with the field "sql". Position is the offset of a byte in the statement plus 1. It is
 // 0 if the problem has no place, and so are Line and Column, which also count within the statement.
 type SQLProblem struct {
 	State    string `json:"sqlstate"`

@@ -92,7 +92,7 @@ func (g *graph) readWith(n *Node) {
 	}
 }
 
-// stage returns the stage that the member "query" of a source names; nil after a problem.
+// stage returns the stage that the field "query" of a source names; nil after a problem.
 func (g *graph) stage(reference *Node, name string) *Query {
 	if at := slices.Index(g.reading, name); at >= 0 {
 		circle := append(slices.Clone(g.reading[at:]), name)

@@ -50,7 +50,7 @@ func (s Start) String() string {
 	return "earliest"
 }
 
-// startReader reads the member "start" of a source.
+// startReader reads the field "start" of a source.
 type startReader struct{ *Reader }
 
 const startForms = `"start" must be "earliest", "latest", {"offset": {"0": 17}} with an offset for each partition, or ` +

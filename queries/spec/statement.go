@@ -24,7 +24,7 @@ var clauses = map[string]string{
 	"ttl": "a window, or a condition with now(),",
 }
 
-// Statement is the member "sql" of a query that is being parsed.
+// Statement is the field "sql" of a query that is being parsed.
 type Statement struct {
 	*Reader
 	SQL    string

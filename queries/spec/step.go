@@ -65,7 +65,7 @@ func (p *parser) besideSource(n *Node, s Step) {
 	}
 }
 
-// AddedValues reads the member "values" of a step, whose members the rows of a stage gain.
+// AddedValues reads the field "values" of a step, whose members the rows of a stage gain.
 func (p *Reader) AddedValues(q *Query, values *Node, example string) (list []Select) {
 	if values.Kind != codecs.Object || len(values.Children) == 0 || len(values.Children) > MaxGroupBy {
 		p.Invalid(values, `"values" must be an object of 1 to %d fields like %s`, MaxGroupBy, example)

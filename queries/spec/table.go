@@ -2,7 +2,7 @@ package spec
 
 import "leat/codecs"
 
-// Table is the member "table" of a source whose rows change: each record replaces the previous one with its key.
+// Table is the field "table" of a source whose rows change: each record replaces the previous one with its key.
 type Table struct {
 	// Key is "key" as written. Without it, the rows have the key of the stage, of the source's table, or of the records.
 	Key []Field

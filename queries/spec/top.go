@@ -11,7 +11,7 @@ import (
 	"leat/queries/relation"
 )
 
-// Top is the member "top". Its fields name members of the output rows, or fields below these. Their Path is empty if
+// Top is the field "top". Its fields name members of the output rows, or fields below these. Their Path is empty if
 // the text is neither a path nor a member of "select".
 type Top struct {
 	By  []Ranked

@@ -8,7 +8,7 @@ import (
 	"leat/internal/fault"
 )
 
-// Values is the member "values" of a source: a table of constants.
+// Values is the field "values" of a source: a table of constants.
 type Values struct {
 	Members []string
 	Rows    [][]codecs.Value // by row, then by member; null where a row lacks one

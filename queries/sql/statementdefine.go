@@ -79,7 +79,7 @@ type Drop struct {
 	IfExists, Cascade bool
 }
 
-// WithOptions has the options of WITH (…) as the members of a JSON object. sink.topic is the member "topic" of the
+// WithOptions has the options of WITH (…) as the members of a JSON object. sink.topic is the field "topic" of the
 // member "sink". A string that has a JSON array or object stands for that.
 type WithOptions struct {
 	Members map[string]any

@@ -29,7 +29,7 @@ type Join struct {
 	Unnest     *Unnest
 	EventTime  *Expr
 	OutOfOrder int64
-	// Next joins the joined rows to a third topic, whose rows are the member "third" of the result.
+	// Next joins the joined rows to a third topic, whose rows are the field "third" of the result.
 	Next *Join
 }
 
@@ -458,7 +458,7 @@ func (q *Query) joinJSON(left string) string {
 	return q.joinsJSON(left, right)
 }
 
-// joinsJSON returns the member "join". right returns the JSON of the right source of a join.
+// joinsJSON returns the field "join". right returns the JSON of the right source of a join.
 func (q *Query) joinsJSON(left string, right func(*Join) string) string {
 	first := q.Join.json(q, `"left":`+left, right(q.Join))
 	if q.Join.Next == nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Over is one element of the member "over" of a spec. In SQL, it is the window functions with one PARTITION BY and one
+// Over is one element of the field "over" of a spec. In SQL, it is the window functions with one PARTITION BY and one
 // ORDER BY.
 type Over struct {
 	// OfTable is set if the rows are those of a table. Otherwise they are a stream, which is ordered by event time.
@@ -92,7 +92,7 @@ func (s *Stage) overNames() (names []string) {
 func (s *Stage) hasTableOver() bool  { return len(s.Overs) > 0 && s.Overs[0].OfTable }
 func (s *Stage) hasStreamOver() bool { return len(s.Overs) > 0 && !s.Overs[0].OfTable }
 
-// oversJSON returns the member "over" of a spec.
+// oversJSON returns the field "over" of a spec.
 func oversJSON(overs []*Over) string {
 	var elements []string
 	for _, o := range overs {

@@ -35,7 +35,7 @@ type hungryQuery struct {
 	quick      bool // it is tried without LEAT_FAULT_ROUNDS too
 }
 
-// callsOf returns the member "aggregate" with the functions that have one of the names, or with all for none.
+// callsOf returns the field "aggregate" with the functions that have one of the names, or with all for none.
 func callsOf(table bool, text string, names ...string) string {
 	var calls []string
 	for _, f := range aggregates.Functions {

@@ -19,7 +19,7 @@ import (
 	"leat/queries/spec"
 )
 
-// The values of the member "delivery".
+// The values of the field "delivery".
 const (
 	exactlyOnce = "exactly_once"
 	atLeastOnce = "at_least_once"

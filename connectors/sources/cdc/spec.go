@@ -27,7 +27,7 @@ type selection struct {
 	Except  []string `json:"except,omitempty"`
 }
 
-// TableSpec is an element of the member "tables".
+// TableSpec is an element of the field "tables".
 type TableSpec struct {
 	Table string `json:"table"`
 	As    string `json:"as,omitempty"` // the part of the topic's name after the name of the source and a dot

@@ -83,7 +83,7 @@ func (rows *Rows) columns(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// asObject returns a row that is an object, and makes any other row the member "value" of one.
+// asObject returns a row that is an object, and makes any other row the field "value" of one.
 func asObject(row []byte) []byte {
 	if row = bytes.TrimSpace(row); bytes.HasPrefix(row, []byte("{")) {
 		return row

@@ -38,7 +38,7 @@ var lagKind = kind{
 	},
 }
 
-// lagMember is the member "lag".
+// lagMember is the field "lag".
 type lagMember struct {
 	by       []spec.Field
 	values   []spec.Select // over the row before: members that rows gain

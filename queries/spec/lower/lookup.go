@@ -39,7 +39,7 @@ var lookupKind = kind{
 	},
 }
 
-// lookup is the member "lookup", or an element of its list.
+// lookup is the field "lookup", or an element of its list.
 type lookup struct {
 	kv   string // the namespace
 	key  string // an expression over the rows before it

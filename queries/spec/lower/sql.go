@@ -15,7 +15,7 @@ import (
 	"leat/queries/sql/sqlstate"
 )
 
-// Statement is the member "sql" of a query, bound to its tables.
+// Statement is the field "sql" of a query, bound to its tables.
 type Statement struct {
 	*sql.Query
 	Tables *sqltable.Catalog
@@ -26,7 +26,7 @@ type Statement struct {
 	sources   []sql.Use  // by spec.Query.Sources
 }
 
-// Binder binds the member "sql". It returns nil after it has reported a problem.
+// Binder binds the field "sql". It returns nil after it has reported a problem.
 type Binder func(*spec.Statement) *Statement
 
 // BindTo returns the Binder for the tables of a resolver, see sqltable.CatalogOf.

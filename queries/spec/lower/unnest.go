@@ -34,7 +34,7 @@ const (
 	maxUnnests = 32
 )
 
-// unnestMember is the member "unnest", or an element of its list.
+// unnestMember is the field "unnest", or an element of its list.
 type unnestMember struct {
 	path      spec.Field   // of the array
 	as        string       // the member that rows gain

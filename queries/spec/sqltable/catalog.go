@@ -23,7 +23,7 @@ type Request struct {
 	Kind Kind
 	// Reader is the name of the query that reads the table, "" for a statement that runs once.
 	Reader string
-	// Given has what the member "tables" of the spec says about the table; nil if it says nothing.
+	// Given has what the field "tables" of the spec says about the table; nil if it says nothing.
 	Given *Definition
 	// Draft is a query whose results are the rows of a Stage.
 	Draft spec.Draft
@@ -342,7 +342,7 @@ func (c *Catalog) Advise(err error) error {
 	return err
 }
 
-// ErrorOf returns the error of the statement if err is about the member "sql" of a spec, and otherwise err itself.
+// ErrorOf returns the error of the statement if err is about the field "sql" of a spec, and otherwise err itself.
 func ErrorOf(err error) error {
 	problems, _ := cmp.Or(fault.As(err), &fault.Error{}).Detail["problems"].([]spec.Problem)
 	for _, p := range problems {

@@ -15,7 +15,7 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// The member "tables" of a spec says for one query what CREATE TABLE says for all.
+// The field "tables" of a spec says for one query what CREATE TABLE says for all.
 
 // CatalogOf returns the catalog for the statement of a spec, and reports the problems with "tables". Without a
 // resolver, it knows only the topics that are declared there.

@@ -75,7 +75,7 @@ type Version struct {
 	// Tables describes the topics of sources that the spec reads, as they were when the version was created. An edit adds
 	// the columns that are new. Wider types, and the columns of whole rows, follow the tables.
 	Tables spec.PinnedTables `json:"tables,omitempty"`
-	// SQL describes the tables that the member "sql" names, as they were when the version was created.
+	// SQL describes the tables that the field "sql" names, as they were when the version was created.
 	SQL *sqltable.Pins `json:"sql,omitempty"`
 	// LabelsSeen says which changes of enums are older than the strings in the spec. A rebuild that the user has not asked
 	// for keeps it.
