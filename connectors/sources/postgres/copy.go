@@ -344,9 +344,6 @@ func (cp *copier) messageArrived(m *pglogrepl.LogicalDecodingMessage) error {
 	t.state = store.Following
 	t.detail = detail{Shape: d.Shape, Truncated: d.Truncated, Horizon: d.Horizon, Partitions: d.Partitions, Enums: d.Enums}
 	t.detail.Partitions.Copying = nil
-	if t.suspicion == nil {
-		t.keepIdentity(t.seen)
-	}
 	t.describe(nil)
 	cp.Logger.Info("a table has been copied", "table", t.Name, "rows", t.writer.Table().Copied)
 	return nil

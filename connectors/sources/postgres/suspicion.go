@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"leat/connectors/sources/postgres/catalog"
-	"leat/connectors/sources/postgres/introspect"
 	"leat/queries/source/store"
 )
 
@@ -39,7 +38,7 @@ func (ts *tableSet) reviewVersions(t *table) {
 	}
 	// An older Horizon stays valid. To save writes, store the new one only when the topic has doubled in length.
 	d.Horizon = t.seen.Horizon
-	if t.keepIdentity(t.seen) || t.writer.Next() > 2*t.horizonEnd {
+	if t.writer.Next() > 2*t.horizonEnd {
 		t.horizonEnd = t.writer.Next()
 		t.describe(nil)
 	}
@@ -143,7 +142,6 @@ func (t *table) adopt(o catalog.Observed) {
 		d.Truncated = 0
 	}
 	d.Shape.Versions, d.Horizon = &now, o.Horizon
-	t.keepIdentity(o)
 }
 
 // queueCopy takes t out of the cut until the rows within bounds have been copied. The caller must call t.describe.
@@ -154,7 +152,6 @@ func (su *suspicions) queueCopy(t *table, bounds []string) {
 	su.Logger.Info("some partitions will be copied", "table", t.Name, "bounds", len(bounds))
 	p := &t.detail.Partitions
 	p.Queued = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Queued, bounds))))
-	t.detail.Shape.Identity = introspect.Identity{} // makes a node of release 0.4 copy the whole table
 	su.tables.epoch++
 	if t.state == store.Following {
 		t.describe(func(d *store.Table) { d.Reason, d.Copied, d.Estimated = partitionsCopied, 0, 0 })

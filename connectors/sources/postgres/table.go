@@ -75,8 +75,10 @@ type shape struct {
 	Partitioned bool                `json:"parted,omitempty"`
 	Columns     []introspect.Column `json:"columns"`
 	Key         []int               `json:"key"`
-	Identity    introspect.Identity `json:"identity"`
-	Labels      []string            `json:"labels,omitempty"` // fingerprints of types, for release 0.4
+
+	// Identity and Labels are read only if Versions is nil, see upgradeShape. Otherwise they may be outdated.
+	Identity introspect.Identity `json:"identity"`
+	Labels   []string            `json:"labels,omitempty"` // fingerprints of types
 
 	Omitted     []introspect.Omitted   `json:"omitted,omitempty"`
 	Restriction introspect.Restriction `json:"restriction,omitzero"`
@@ -87,9 +89,9 @@ type shape struct {
 
 	// MaxNumber is the highest attnum that the table has used so far, or 0 if release 0.4 stored the shape.
 	MaxNumber int16 `json:"numbers,omitempty"`
-	// Versions has the table's catalog row versions, or is nil if release 0.4 stored the shape. Versions, Identity and
-	// Labels are replaced only after the reviewer has accounted for every difference. Code that changes the columns of
-	// a replicated table must preserve all three.
+	// Versions has the table's catalog row versions, or is nil if release 0.4 stored the shape. It is replaced only
+	// after the reviewer has accounted for every difference. Code that changes the columns of a replicated table must
+	// preserve it.
 	Versions *introspect.Versions `json:"versions,omitempty"`
 }
 

@@ -5,13 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgsql"
 )
-
-// Release 0.4 compares shape.Identity and shape.Labels. It does not know shape.Versions, and drops that field when it
-// stores a shape.
 
 // upgradeShape fills in shape.Versions for a table that release 0.4 has stored. It takes the versions last read from
 // the catalogs, except where the stored Identity or Labels show an older state. If the table needs a copy, it returns
@@ -52,17 +48,4 @@ func (t *table) upgradeShape() string {
 	s.Versions = &v
 	t.describe(nil)
 	return ""
-}
-
-// keepIdentity updates shape.Identity and shape.Labels, which a node of release 0.4 needs if it takes over the source.
-// It reports whether they have changed. Release 0.4 would mistake a partial copy for a full copy. So Identity is
-// cleared during a partial copy, which makes such a node copy the whole table.
-func (t *table) keepIdentity(o catalog.Observed) (changed bool) {
-	s, identity := &t.detail.Shape, o.Identity
-	if t.hasQueuedCopy() || t.isPartlyCopied() {
-		identity = introspect.Identity{}
-	}
-	changed = s.Identity != identity || !slices.Equal(s.Labels, o.Labels)
-	s.Identity, s.Labels = identity, o.Labels
-	return changed
 }

@@ -282,11 +282,6 @@ func testPartialCopy(t *testing.T, server *testenv.Postgres) {
 		if s.cutOf("notes").Whole {
 			break
 		}
-		var d detail
-		s.check(json.Unmarshal(s.table("notes").Detail, &d))
-		if d.Shape.Identity != (introspect.Identity{}) {
-			t.Fatal("release 0.4 would continue the partial copy as a whole one")
-		}
 		s.sql("UPDATE low SET n = n + 1 WHERE id = 1")
 	}
 	s.bus.Interfere(nil)

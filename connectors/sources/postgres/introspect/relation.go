@@ -39,7 +39,7 @@ type Relation struct {
 	// Versions changes whenever the table may have other rows than its changes say. Storage has the keys of its Files.
 	Versions Versions
 	Storage  map[uint32]Storage
-	Identity Identity // what release 0.4 compares instead
+	Identity Identity // what release 0.4 has stored instead
 	// Enums has an entry for each of the Columns that has enums, by its Number.
 	Enums map[int16]*Enums
 	// Problems are the reasons why it cannot be followed, and warnings. Not being Published is not among them.
