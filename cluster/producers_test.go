@@ -40,7 +40,7 @@ func testProducerThroughFollower(t *testing.T) {
 	}
 	r, err := topics.router.CallGrowing(ctx, topics.shards.Get(at.Shard), old.SizeBytes(), old.Encode)
 	if err != nil || r.Code != proposal.UnknownProducer {
-		t.Errorf("the command for older nodes has code %d, %v", r.Code, err)
+		t.Errorf("the command of release 0.5 has code %d, %v", r.Code, err)
 	}
 	for _, duplicate := range []bool{false, true} {
 		if done, err := topics.Append(ctx, a); err != nil || done.Base != 0 || done.Duplicate != duplicate {

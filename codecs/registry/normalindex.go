@@ -49,7 +49,7 @@ func (s *session) alike(d *draft) (found alike, err error) {
 		if err != nil {
 			return found, err
 		}
-		// Nodes with an earlier version of Leat do not update the index when they delete a schema.
+		// Earlier releases did not update the index when they deleted a schema.
 		if there && !slices.Contains(same.IDs, id) && d.reads(old.References) {
 			found.other = append(found.other, id)
 		}

@@ -65,8 +65,8 @@ type limits struct {
 const maxBytes = 256 << 10
 
 // New returns a Join without rows. It uses Keys, Computed, Columns, Outer, Existence, Condition, Comparison and
-// Names of the Config. The table of a side is nil if its rows come from another join. Release 0.4 would misread the
-// state of a join with a Comparison.
+// Names of the Config. The table of a side is nil if its rows come from another join. A Comparison changes the layout
+// of the state.
 func New(c joins.Config, tables [2]Table) *Join {
 	return newJoin(c, tables, limits{batch: 1024, page: 1024, few: 32, queue: 4096, copied: 32})
 }

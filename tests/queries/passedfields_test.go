@@ -198,7 +198,7 @@ func TestTimesKeepTheirUnitWhenTheyBecomeNullable(t *testing.T) {
 	})
 }
 
-// A node of release 0.6 could not read details in the state of a query.
+// The state of a query that release 0.6 has stored has no details, see legacy.Rules.NoDetailsInState.
 func TestQueriesOf06HaveDetailsOnlyWithoutState(t *testing.T) {
 	t.Parallel()
 	registry := formatstest.New()
