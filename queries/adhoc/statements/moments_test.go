@@ -11,6 +11,8 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/queries/manage"
+	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/querytest/fetchtest"
 )
@@ -246,4 +248,31 @@ func TestViewsThatAreOutOfStepGetAWarning(t *testing.T) {
 	defer txn.End()
 	n.wantOf(Request{SQL: `SELECT count(*) FROM t; TABLE doubled`, Transaction: txn}, "2; "+warning)
 	n.want(`SELECT future.n, doubled.n, (SELECT count(*) FROM u) FROM future, doubled`, "1|2|0")
+}
+
+// TestViewsGetMomentsAfterAnUpgrade: views with the checkpoints of release 0.5, which has no moments, need no rebuild.
+func TestViewsGetMomentsAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
+	b := querytest.Bus(t, nil)
+	old := newNode(t, b, Limits{}, func(c *manage.ManagerConfig) { c.Moments = nil })
+	ctx, stop := context.WithCancel(t.Context())
+	done := make(chan error)
+	go func() { done <- old.manager.Run(ctx) }()
+	old.want(books+";"+move(0)+"; TABLE audit", "2|0")
+	stop()
+	<-done
+	for _, doc := range old.bus.Stored(fakebus.DataShard, "checkpoint/") {
+		if strings.Contains(string(doc.Value), `"whole"`) {
+			t.Errorf("before the upgrade, a checkpoint is %s", doc.Value)
+		}
+	}
+
+	n := newNode(t, b, Limits{})
+	n.run()
+	n.want(move(1)+"; TABLE audit", "4|0")
+	txn := new(Transaction)
+	defer txn.End()
+	n.wantOf(Request{SQL: `SELECT 1`, Transaction: txn}, "1")
+	n.want(move(2)+"; TABLE audit", "6|0")
+	n.wantOf(Request{SQL: `TABLE audit`, Transaction: txn}, "4|0")
 }
