@@ -32,6 +32,10 @@ type FormatSpec struct {
 	Pin string
 	// SchemasOf limits the registered schemas to those of topics with one of these prefixes; nil = no limit.
 	SchemasOf []string
+	// WiderNumbers says that the reader accepts a number with a wider type than the schema has, so that is no misfit.
+	WiderNumbers bool
+	// AllVersions makes Format.TypeAt describe what the records of all versions of the subject are decoded to.
+	AllVersions bool
 	// KeepTypes gives the schema that is generated for a sink the logical types and the enums of the rows.
 	KeepTypes bool
 	// Exact decodes each Avro record with the schema with which it was written, and loses nothing: times keep their unit,

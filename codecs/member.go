@@ -11,6 +11,7 @@ type MemberError struct {
 	Reason string
 	// Unknown is true if the type of the values is unknown, and NoField if the schema has no field for them.
 	Unknown, NoField bool
+	OutOfRange       bool       // the value is a number that a wider type of its kind may hold
 	NewSymbol        *NewSymbol // nil unless the value is a string that an enum lacks
 }
 
@@ -25,6 +26,12 @@ func (e *MemberError) WithNewSymbol(symbol string, known []string) *MemberError 
 	if name := FieldName(symbol); symbol != "" && name == symbol {
 		e.NewSymbol = &NewSymbol{Symbol: name, Known: known} // unlike symbol, name is not a view of the row
 	}
+	return e
+}
+
+// AsOutOfRange sets OutOfRange, and returns e.
+func (e *MemberError) AsOutOfRange() *MemberError {
+	e.OutOfRange = true
 	return e
 }
 

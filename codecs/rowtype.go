@@ -19,6 +19,8 @@ type Type struct {
 	// Precision is the maximum number of digits of a Decimal, and Scale is how many of them are after the decimal
 	// point. Precision is 0 if this is unknown.
 	Precision, Scale int
+	// Outgrown means that the numbers need 64 bits or all of Precision. Otherwise a schema of any range matches them.
+	Outgrown bool
 	// Width is the number of characters to which texts are filled with spaces, as in char(n); 0 if they are not.
 	Width int
 	// Fractions is set for the dates and times of Parquet files, whose texts have all digits of their unit. Bit n is set

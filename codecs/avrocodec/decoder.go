@@ -82,10 +82,10 @@ func NewDecoder(s *Schema, paths []codecs.Path) *Decoder {
 // not be compatible. The writer's schema may have evolved incompatibly: an incompatible field is read with the writer's
 // type, and a field is missing if the writer does not have it and the reader has no default. A record with another name
 // is read with the writer's schema. misfits describes these cases, one line each. Null and new enum symbols are read,
-// too.
-func NewFittingDecoder(writer, reader *Schema, paths []codecs.Path) (d *Decoder, misfits []string) {
+// too, and e adds further rules.
+func NewFittingDecoder(writer, reader *Schema, e Evolution, paths []codecs.Path) (d *Decoder, misfits []string) {
 	d, t := newDecoder(paths)
-	p, misfits := resolveWhatFits(writer.root, reader.root, t)
+	p, misfits := resolveWhatFits(writer.root, reader.root, e, t)
 	d.fitting = true
 	d.build(p, t)
 	return d, misfits

@@ -77,7 +77,8 @@ func (e *Encoder) unscaled(n *node, v datum.Datum) ([]byte, *codecs.MemberError)
 	}
 	unscaled := number.Round(n.scale).Unscaled()
 	if len(strings.TrimPrefix(unscaled.String(), "-")) > n.digits {
-		return nil, wrong("%s has more digits than a decimal of precision %d and scale %d", text, n.digits, n.scale)
+		err := wrong("%s has more digits than a decimal of precision %d and scale %d", text, n.digits, n.scale)
+		return nil, err.AsOutOfRange()
 	}
 	size := datum.SignedSize(unscaled)
 	if n.kind == fixed {

@@ -179,7 +179,7 @@ func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.M
 	}
 	switch {
 	case v.Value.Kind == codecs.Uint:
-		return nil, wrong("%d is out of the range of %s", v.Value.Num, n.describe())
+		return nil, wrong("%d is out of the range of %s", v.Value.Num, n.describe()).AsOutOfRange()
 	case !ok && v.Value.IsNumber():
 		return nil, wrong("%s is not a 64-bit integer", codecs.AppendJSON(nil, v.Value))
 	case !ok:
@@ -195,7 +195,7 @@ func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.M
 		out, ok = n.logical.fromMilliseconds(i, datum.Datum{})
 	}
 	if !ok || n.kind == intType && out != int64(int32(out)) {
-		return nil, wrong("%d is out of the range of %s", i, n.describe())
+		return nil, wrong("%d is out of the range of %s", i, n.describe()).AsOutOfRange()
 	}
 	return binary.AppendVarint(dst, out), nil
 }

@@ -40,7 +40,7 @@ func TestOnlyWhatIsAskedFor(t *testing.T) {
 			t.Fatal(err)
 		}
 		fits := codecstest.Paths(t, c.path+"b", c.path+"e", c.path+"d")
-		fitting, misfits := NewFittingDecoder(w, r, fits)
+		fitting, misfits := NewFittingDecoder(w, r, Evolution{}, fits)
 		if len(misfits) > 0 {
 			t.Errorf("%s: %v", c.path, misfits)
 		}
@@ -60,7 +60,7 @@ func TestOnlyWhatIsAskedFor(t *testing.T) {
 		if _, err := strictDecoder(w, r, all); err == nil && !strings.Contains(c.around, "null") {
 			t.Errorf("%s: a string is read as an int", c.path)
 		}
-		fitting, misfits = NewFittingDecoder(w, r, all)
+		fitting, misfits = NewFittingDecoder(w, r, Evolution{}, all)
 		if len(misfits) != 2 || misfits[0] != `field "n" of I: string cannot be read as int` ||
 			misfits[1] != `I in the writer's schema has no field "new", and the field has no default` {
 			t.Errorf("%s: %q", c.path, misfits)
@@ -71,7 +71,7 @@ func TestOnlyWhatIsAskedFor(t *testing.T) {
 		}
 		// Values without a place refuse the records in which they are asked for.
 		for _, path := range []string{c.path + "w", c.path[:len(c.path)-1]} {
-			fitting, _ = NewFittingDecoder(w, r, codecstest.Paths(t, path))
+			fitting, _ = NewFittingDecoder(w, r, Evolution{}, codecstest.Paths(t, path))
 			if _, reason := codecstest.One(fitting, record); reason == "" {
 				t.Errorf("%s: a value without a place is read", path)
 			}
@@ -117,7 +117,7 @@ func TestFitting(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d, misfits := NewFittingDecoder(w, r, codecstest.Paths(t, c.path))
+		d, misfits := NewFittingDecoder(w, r, Evolution{}, codecstest.Paths(t, c.path))
 		if got := strings.Join(misfits, "; "); got != c.misfits {
 			t.Errorf("%s as %s at %q: %q, want %q", c.writer, c.reader, c.path, got, c.misfits)
 			continue
@@ -151,7 +151,7 @@ func TestPartsReadTheSame(t *testing.T) {
 				t.Fatal(err)
 			}
 			want, refused := codecstest.One(whole, record)
-			part, misfits := NewFittingDecoder(w, reader, paths)
+			part, misfits := NewFittingDecoder(w, reader, Evolution{}, paths)
 			if len(misfits) > 0 {
 				t.Fatalf("%s at %v: %v", readerText, paths, misfits)
 			}

@@ -19,7 +19,7 @@ func TestPackedArraysEqualTheirText(t *testing.T) {
 			reader = parse(t, readerOf(&schemaMaker{r: r, count: 1000}, writer.root, map[*node]bool{}))
 		}
 		decoder := func(paths []codecs.Path) codecs.Decoder {
-			d, _ := NewFittingDecoder(writer, reader, paths)
+			d, _ := NewFittingDecoder(writer, reader, Evolution{}, paths)
 			d.details = round%4 == 1
 			return d
 		}

@@ -3,6 +3,7 @@ package avrocodec
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"leat/codecs"
@@ -21,6 +22,7 @@ type resolver struct {
 	whole   asked.Tree // the tree that requests the whole value
 	strict  bool       // incompatible types are an error; otherwise they are read with the writer's type
 	misfits []string   // descriptions of the incompatible types that were accepted
+	lineage *lineage   // nil: only the aliases of the reader count, as the specification says
 }
 
 // resolution identifies a plan: it reads the values that t requests from a value of w as those of r.
@@ -43,8 +45,9 @@ func resolve(w, r *node, t *asked.Tree) (*plan, error) {
 
 // resolveWhatFits is like resolve, but reads incompatible values with the writer's type. Values that the writer does
 // not have are missing. The second result describes these cases, one line each.
-func resolveWhatFits(w, r *node, t *asked.Tree) (*plan, []string) {
+func resolveWhatFits(w, r *node, e Evolution, t *asked.Tree) (*plan, []string) {
 	res := newResolver(false)
+	res.lineage = e.lineage()
 	p, err := res.plan(w, r, t)
 	if err != nil {
 		p, _ = resolve(w, w, nil)
@@ -106,6 +109,8 @@ func (res *resolver) answer(q resolution) (*plan, error) {
 	switch {
 	case ok:
 		return res.add(p), nil
+	case isWider(w, r) && !res.strict && res.lineage.WiderNumbers:
+		return res.plan(w, w, q.t)
 	case w.kind == fixed && r.kind == fixed:
 		return res.fixed(w, r)
 	case w.kind == enum && r.kind == enum:
@@ -224,6 +229,18 @@ func sameName(w, r *node) bool {
 	return bare == unqualified(r.name) || r.also[bare]
 }
 
+func (res *resolver) sameType(w, r *node) bool {
+	return sameName(w, r) || res.lineage != nil && res.lineage.sameType(w, r)
+}
+
+// matchFields returns the fields of r by the names that they have in w.
+func (res *resolver) matchFields(w, r *node) map[string]*field {
+	if res.lineage == nil || w == r {
+		return readersFields(w, r)
+	}
+	return res.lineage.fields(w, r)
+}
+
 func unqualified(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 
 func otherName(w, r *node) error {
@@ -232,7 +249,7 @@ func otherName(w, r *node) error {
 
 func (res *resolver) fixed(w, r *node) (*plan, error) {
 	switch {
-	case !sameName(w, r):
+	case !res.sameType(w, r):
 		return nil, otherName(w, r)
 	case w.size != r.size:
 		return nil, fmt.Errorf("the fixed %q of %d bytes cannot be read as one of %d", w.name, w.size, r.size)
@@ -267,7 +284,7 @@ func newPlanField(name string, p *plan) planField {
 }
 
 func (res *resolver) enum(w, r *node) (*plan, error) {
-	if !sameName(w, r) {
+	if !res.sameType(w, r) {
 		return nil, otherName(w, r)
 	}
 	p := plan{wire: wireEnum, name: w.name}
@@ -289,7 +306,7 @@ func (res *resolver) enum(w, r *node) (*plan, error) {
 // record resolves the fields of two records. If they are incompatible, the plan is changed to one that refuses the
 // value, because other plans may already refer to it.
 func (res *resolver) record(q resolution) (*plan, error) {
-	if !sameName(q.w, q.r) {
+	if !res.sameType(q.w, q.r) {
 		return nil, otherName(q.w, q.r)
 	}
 	p := res.add(plan{wire: wireRecord, name: q.w.name})
@@ -307,7 +324,7 @@ func (res *resolver) fields(q resolution) ([]planField, error) {
 	w, r := q.w, q.r
 	res.steps += len(w.fields) + len(r.fields)
 	taken := make(map[string]bool, len(r.fields)) // the reader's fields that the writer has
-	readers := readersFields(w, r)
+	readers := res.matchFields(w, r)
 	fields := make([]planField, 0, len(w.fields))
 	for i := range w.fields {
 		f := &w.fields[i]
@@ -409,7 +426,7 @@ func readersFields(w, r *node) map[string]*field {
 }
 
 // fromUnion resolves every branch of a writer's union separately. If a branch is incompatible, only the records with
-// that branch are refused. But unless res is strict, a field may have become nullable.
+// that branch are refused. But unless res is strict, a field may have become nullable, or a number wider.
 func (res *resolver) fromUnion(w, r *node, t *asked.Tree) (*plan, error) {
 	p := plan{wire: wireUnion, branchDetails: w.branchDetails()}
 	var refused error
@@ -427,6 +444,9 @@ func (res *resolver) fromUnion(w, r *node, t *asked.Tree) (*plan, error) {
 		case b.kind == null && !res.strict:
 			refused = err
 			bp, _ = res.plan(b, b, nil) // cannot fail: null can be read as itself
+		case !res.strict && slices.ContainsFunc(r.branches, func(narrow *node) bool { return isWider(b, narrow) }):
+			readable, res.misfits = true, append(res.misfits, err.Error())
+			bp, _ = res.plan(b, b, t) // cannot fail: a number can be read as itself
 		default:
 			refused = err
 			res.misfits = res.misfits[:before]

@@ -45,7 +45,7 @@ func TestSafeBytes(t *testing.T) {
 			t.Errorf("%d bytes are safe for an array of %s, want %d", got, items, want)
 		}
 	}
-	if d, _ := NewFittingDecoder(arrayOf(`"bytes"`), arrayOf(`"string"`), whole); d.SafeBytes() != 0 {
+	if d, _ := NewFittingDecoder(arrayOf(`"bytes"`), arrayOf(`"string"`), Evolution{}, whole); d.SafeBytes() != 0 {
 		t.Errorf("%d bytes are safe although only the reader needs UTF-8", d.SafeBytes())
 	}
 

@@ -9,7 +9,7 @@ import (
 // Takes returns nil if rows of a type fit the schema, else the reason why not: a member has no field, a required field
 // has no member, or a value is of a kind that its field cannot represent. If every is true, each kind that a value can
 // have needs a place in the schema, including null. Otherwise it is enough if one of them besides null has one. Takes
-// ignores ranges, symbols and unknown parts of the row type.
+// ignores symbols and unknown parts of the row type, and ranges except for codecs.Type.Outgrown.
 func (s *Schema) Takes(row *codecs.Type, every bool) *codecs.MemberError {
 	f := fit{every: every, seen: map[fitPair]bool{}}
 	return f.value(s.root, row)
@@ -92,6 +92,9 @@ func (f *fit) anyBranch(branches []*node, k codecs.Kind, t *codecs.Type) *codecs
 		if !isOwnText && !isDuration && !b.holds(k, f.every) {
 			continue
 		}
+		if t.Outgrown && b.isNarrowerThan(t, k) {
+			continue
+		}
 		inside := f.inside(b, k, t)
 		if inside == nil {
 			return nil
@@ -99,6 +102,11 @@ func (f *fit) anyBranch(branches []*node, k codecs.Kind, t *codecs.Type) *codecs
 		err = inside
 	}
 	return err
+}
+
+// isNarrowerThan reports whether n lacks a part of the range of the numbers of t that are of kind k.
+func (n *node) isNarrowerThan(t *codecs.Type, k codecs.Kind) bool {
+	return n.kind == intType || n.kind == long && k == codecs.Uint || n.logical == decimal && n.digits < t.Precision
 }
 
 // holds reports whether values of a kind can be encoded as n: normally if always is true, at least in some cases

@@ -33,7 +33,7 @@ func TestManyWays(t *testing.T) {
 		t.Errorf("%v: %v %v", paths[1], typ, err)
 	}
 	reader := parse(t, loop("int"))
-	d, misfits := NewFittingDecoder(s, reader, paths)
+	d, misfits := NewFittingDecoder(s, reader, Evolution{}, paths)
 	if len(misfits) != 1 {
 		t.Fatal(misfits)
 	}

@@ -8,6 +8,7 @@ import (
 	"unique"
 
 	"leat/codecs"
+	"leat/codecs/avrocodec"
 	"leat/codecs/registry"
 	"leat/internal/memory"
 	"leat/internal/testenv"
@@ -60,7 +61,7 @@ func TestCacheCountsSchemas(t *testing.T) {
 				source.Sources = []codecs.NamedSchema{{Name: "types", Text: unique.Make(c.imported).Value()}}
 			}
 			s := cache.parse(source)
-			if _, _, err := s.decoder(nil, []codecs.Path{{}}); err != nil {
+			if _, _, err := s.decoder(nil, avrocodec.Evolution{}, []codecs.Path{{}}); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
 			if s.exact != nil {

@@ -143,7 +143,8 @@ func (c *Codec) AppendEncoded(dst, value []byte) []byte {
 // Row decodes an unframed record. reason says why that is not possible, and is "" otherwise.
 func (c *Codec) Row(record []byte) (row []byte, reason string) {
 	if c.decoder == nil {
-		c.decoder, _, _ = cmp.Or(c.schema.union, c.schema).decoder(nil, []codecs.Path{{}}) // CodecOf has checked it
+		whole := cmp.Or(c.schema.union, c.schema)
+		c.decoder, _, _ = whole.decoder(nil, avrocodec.Evolution{}, []codecs.Path{{}}) // CodecOf has checked it
 	}
 	return decodeRow(c.decoder, record)
 }

@@ -97,7 +97,7 @@ func (d *decoder) newFieldWriter(s *schema, what string) *writer {
 		exact, written := s.exact()
 		return &writer{decoder: avrocodec.NewDecoder(exact, d.paths), written: written}
 	}
-	dec, misfits, err := s.decoder(d.format.target(), d.paths)
+	dec, misfits, err := s.decoder(d.format.target(), d.format.evolution(s), d.paths)
 	if err != nil {
 		return &writer{refused: fmt.Sprintf("%s: %v", what, err)}
 	}

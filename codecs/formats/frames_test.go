@@ -78,7 +78,7 @@ const frameProto = `syntax = "proto3"; message A { int64 v = 1; string tag = 2; 
 func (f *frameTrial) plain(t testing.TB, spec codecs.FormatSpec, record []byte, paths []codecs.Path) (codecs.Decoder, []byte) {
 	t.Helper()
 	read := func(writer, reader int) codecs.Decoder {
-		d, _ := avrocodec.NewFittingDecoder(f.avro[writer], f.avro[reader], paths)
+		d, _ := avrocodec.NewFittingDecoder(f.avro[writer], f.avro[reader], avrocodec.Evolution{}, paths)
 		return d
 	}
 	reader := 1 // the newest version

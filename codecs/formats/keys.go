@@ -66,6 +66,8 @@ type keyType struct {
 	writer rowWriter
 	name   string // qualifies the names of its keys; "" if their values identify them
 	exact  bool   // decoding loses nothing
+
+	renaming codecs.Decoder // see renamingDecoder
 }
 
 func (l *Library) newKeyDecoder(topic string, looseNames bool) *keyDecoder {
@@ -198,6 +200,7 @@ func (d *keyDecoder) typeOf(key []byte) (t *keyType, payload []byte) {
 		}
 		s := cache.parse(source)
 		t = newKeyType(s, d.index, d.origins[id])
+		t.renaming = d.renamingDecoder(s, d.index)
 		d.typeBytes += s.bytes
 		d.types[string(frame)] = t
 	}

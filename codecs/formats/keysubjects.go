@@ -81,13 +81,14 @@ func (f *format) KeySubjects(ctx context.Context, recordNames bool) (recordkey.S
 
 // WithKeySubjects implements recordkey.Format.
 func (f *format) WithKeySubjects(pinned recordkey.Subjects) recordkey.Format {
-	return &pinnedKeys{f, pinned}
+	return &pinnedKeys{f, pinned, pinned[f.topic+keySuffix]}
 }
 
 // pinnedKeys is the recordkey.Format of a stored query.
 type pinnedKeys struct {
 	*format
 	subjects recordkey.Subjects
+	own      []int // the IDs of "{topic}-key" in subjects, oldest first
 }
 
 func (p *pinnedKeys) KeyDecoder(looseNames bool) recordkey.Decoder {
@@ -99,9 +100,8 @@ func (p *pinnedKeys) KeyDecoder(looseNames bool) recordkey.Decoder {
 // originOf classifies a schema by facts that never change, because the state has names that depend on the result. That
 // is never valueOnly, since the schema may be registered for keys later.
 func (p *pinnedKeys) originOf(s *registry.Schema) keyOrigin {
-	own := p.subjects[p.topic+keySuffix]
 	first, isPinned := originOfSubject(p.topic, s.FirstSubject), p.subjects[s.FirstSubject] != nil
-	if first == ownKey || slices.Contains(own, s.ID) || first == otherKey && isPinned && own != nil {
+	if first == ownKey || slices.Contains(p.own, s.ID) || first == otherKey && isPinned && p.own != nil {
 		return ownKey
 	}
 	for subject, ids := range p.subjects {

@@ -71,7 +71,7 @@ func (m *messages) newWriter(t *protocodec.Message) *writer {
 		t = t.Renamed(version)
 	}
 	row := t.Type()
-	misfits := reader.misfits(row, d.paths)
+	misfits := reader.misfits(row, d.format.widerNumbers, d.paths)
 	if isOther && misfits == nil && slices.ContainsFunc(d.paths, codecs.Path{}.Equal) {
 		misfits = []string{"it is not " + reader.message.Name()}
 	}

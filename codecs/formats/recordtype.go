@@ -97,8 +97,8 @@ func (d *decoder) newWriter(s *schema, what string) *writer {
 	}
 	isUnion := s.avro != nil && s.avro.IsUnion()
 	names := []string{s.typeName()}
-	if isUnion {
-		names = s.avro.RecordNames()
+	if s.avro != nil {
+		names = d.format.recordNames(s)
 	}
 	branch := 0
 	if d.format.filters && s.err == nil {

@@ -106,7 +106,9 @@ func typeAt(row *codecs.Type, path codecs.Path) (*codecs.Type, error) {
 // decoder returns a decoder for records that were written with s; for Protobuf, with the message type of s.
 // reader is the schema of the query, or nil. If both are Avro schemas, values are converted to the reader's schema.
 // Values at paths for which this is not possible are decoded as they were written, and misfits lists these paths.
-func (s *schema) decoder(reader *schema, paths []codecs.Path) (d codecs.Decoder, misfits []string, err error) {
+func (s *schema) decoder(
+	reader *schema, e avrocodec.Evolution, paths []codecs.Path,
+) (d codecs.Decoder, misfits []string, err error) {
 	if s.err != nil || s.avro == nil && s.message == nil {
 		return jsoncodec.New(paths), nil, s.err
 	}
@@ -114,13 +116,13 @@ func (s *schema) decoder(reader *schema, paths []codecs.Path) (d codecs.Decoder,
 	d = codecs.DecodeJoined(paths, leads, func(all []codecs.Path) (d codecs.Decoder) {
 		switch {
 		case s.message != nil:
-			misfits = reader.misfits(s.row, paths)
+			misfits = reader.misfits(s.row, e.WiderNumbers, paths)
 			return protocodec.NewDecoder(s.message, all)
 		case reader != nil && reader.avro != nil && reader != s && (reader.id != s.id || s.id == 0):
-			d, misfits = avrocodec.NewFittingDecoder(s.avro, reader.avro, all)
+			d, misfits = avrocodec.NewFittingDecoder(s.avro, reader.avro, e, all)
 			return d
 		case reader != nil && reader.avro == nil:
-			misfits = reader.misfits(s.row, paths)
+			misfits = reader.misfits(s.row, e.WiderNumbers, paths)
 		}
 		return avrocodec.NewDecoder(s.avro, all)
 	})
@@ -128,8 +130,8 @@ func (s *schema) decoder(reader *schema, paths []codecs.Path) (d codecs.Decoder,
 }
 
 // misfits returns a description of each path at which records of the type written have no value, or another type than
-// with s. s may be nil: then there are none.
-func (s *schema) misfits(written *codecs.Type, paths []codecs.Path) []string {
+// with s. s may be nil: then there are none. widerNumbers is that of codecs.FormatSpec.
+func (s *schema) misfits(written *codecs.Type, widerNumbers bool, paths []codecs.Path) []string {
 	var misfits []string
 	for _, p := range paths {
 		if s == nil {
@@ -141,6 +143,9 @@ func (s *schema) misfits(written *codecs.Type, paths []codecs.Path) []string {
 		}
 		wanted := t.Possible()
 		fit := wanted
+		if widerNumbers && fit.Has(codecs.Int) && t.Logical == codecs.NoLogical {
+			fit |= codecs.AnyInt
+		}
 		if fit.Has(codecs.Float) {
 			fit |= codecs.Kinds(codecs.Decimal)
 		}

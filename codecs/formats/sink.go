@@ -287,6 +287,14 @@ func (f *rowFormat) Notice() string {
 
 // Writer implements codecs.RowFormat.
 func (f *rowFormat) Writer(members []string) (codecs.RowWriter, error) {
+	w, err := f.newRowWriter(members)
+	if err != nil {
+		return nil, err
+	}
+	return w, nil
+}
+
+func (f *rowFormat) newRowWriter(members []string) (*rowWriter, error) {
 	if f.draft != nil || f.reader == nil {
 		return nil, invalid("the %s is not registered", f.text)
 	}
@@ -324,9 +332,11 @@ type rowWriter struct {
 
 // Append implements codecs.RowWriter.
 func (w *rowWriter) Append(dst, row []byte) ([]byte, error) {
-	if w.names != nil {
-		row = w.rename(row)
-	}
+	return w.encode(dst, w.rename(row))
+}
+
+// encode is like Append for a result of rename.
+func (w *rowWriter) encode(dst, row []byte) ([]byte, error) {
 	out, err := w.encoder.AppendJSON(append(dst, w.frame...), row)
 	if err != nil {
 		return dst, err
@@ -336,6 +346,9 @@ func (w *rowWriter) Append(dst, row []byte) ([]byte, error) {
 
 // rename returns a row in which the members have the names of their fields.
 func (w *rowWriter) rename(row []byte) []byte {
+	if w.names == nil {
+		return row
+	}
 	parsed, err := datum.Parse(row)
 	if err != nil || parsed.Value.Kind != codecs.Object {
 		return row // the encoder returns the error
@@ -350,12 +363,16 @@ func (w *rowWriter) rename(row []byte) []byte {
 			name = other
 		}
 		w.text = append(codecs.AppendJSONString(w.text, name), ':')
-		w.text = jsontext.AppendDetail(w.text, uint64(m.Detail))
-		if m.Datum.Literal != "" {
-			w.text = append(w.text, m.Datum.Literal...)
-		} else {
-			w.text = codecs.AppendDetailed(w.text, m.Datum.Value)
-		}
+		w.text = appendDatum(w.text, m.Datum)
 	}
 	return append(w.text, '}')
+}
+
+// appendDatum appends a value as JSON text, with its detail and all of its digits.
+func appendDatum(dst []byte, v datum.Datum) []byte {
+	dst = jsontext.AppendDetail(dst, uint64(v.Detail))
+	if v.Literal != "" {
+		return append(dst, v.Literal...)
+	}
+	return codecs.AppendDetailed(dst, v.Value)
 }

@@ -47,6 +47,7 @@ func (l *Library) source(ctx context.Context, spec codecs.FormatSpec, translated
 	f.filters = spec.Message != ""
 	f.omitsExtensions = spec.OmitExtensions
 	f.unpacksAny = spec.UnpackAny
+	f.widerNumbers = spec.WiderNumbers
 	if f.filters && spec.Pin != "" && !l.pinHasType(spec) {
 		spec.Pin = "" // an edit has changed the message
 	}
@@ -71,6 +72,9 @@ func (l *Library) source(ctx context.Context, spec codecs.FormatSpec, translated
 	}
 	if err == nil && f.reader != nil {
 		err = f.narrow(spec)
+	}
+	if err == nil && f.reader != nil && f.subject != "" && spec.AllVersions {
+		f.widest, err = f.widestRow()
 	}
 	if err == nil && spec.Written != "" && spec.Schema != "" {
 		if f.bare = parse(&registry.Schema{Type: registry.Avro, Text: spec.Written}); f.bare.err != nil {
@@ -113,8 +117,9 @@ type format struct {
 	topic   string
 	subject string // single-object frames may refer to its versions; "" if there is none
 	pin     string
-	exact   bool // see codecs.FormatSpec.Exact
-	details bool // see codecs.FormatSpec.Details
+	exact   bool         // see codecs.FormatSpec.Exact
+	details bool         // see codecs.FormatSpec.Details
+	widest  *codecs.Type // replaces the row type of reader for codecs.FormatSpec.AllVersions
 	// asWritten means that framed records are not converted to the schema of reader.
 	asWritten bool
 
@@ -122,6 +127,7 @@ type format struct {
 	unconfirmed     bool // see codecs.ProtobufFacts
 	omitsExtensions bool // see codecs.FormatSpec
 	unpacksAny      bool
+	widerNumbers    bool
 	translated      bool // see Library.TranslatedSource
 
 	mu           sync.Mutex
@@ -268,7 +274,7 @@ func (f *format) TypeAt(path codecs.Path) (*codecs.Type, error) {
 	if f.reader == nil {
 		return codecs.UnknownType(), nil
 	}
-	row := f.reader.row
+	row := cmp.Or(f.widest, f.reader.row)
 	if f.exact && f.reader.exact != nil {
 		_, row = f.reader.exact()
 	}

@@ -37,7 +37,7 @@ func (f *field) bits(v datum.Datum) (uint64, *codecs.MemberError) {
 	switch f.kind {
 	case protoreflect.Int32Kind, protoreflect.Sint32Kind, protoreflect.Sfixed32Kind:
 		if i != int64(int32(i)) {
-			return 0, wrong("%d is out of the range of %s", i, f.kind)
+			return 0, wrong("%d is out of the range of %s", i, f.kind).AsOutOfRange()
 		}
 	}
 	switch f.kind {
@@ -62,7 +62,7 @@ func (f *field) integer(v datum.Datum) (int64, *codecs.MemberError) {
 	case ok:
 		return i, nil
 	case v.Value.Kind == codecs.Uint:
-		return 0, wrong("%d is out of the range of %s", v.Value.Num, f.kind)
+		return 0, wrong("%d is out of the range of %s", v.Value.Num, f.kind).AsOutOfRange()
 	case isText || v.Value.IsNumber():
 		return 0, wrong("%s is not a 64-bit integer", codecs.AppendJSON(nil, v.Value))
 	}
@@ -99,13 +99,13 @@ func (f *field) unsignedBits(v datum.Datum) (uint64, *codecs.MemberError) {
 				return 0, fault
 			}
 			if i < 0 {
-				return 0, wrong("%d is out of the range of %s", i, f.kind)
+				return 0, wrong("%d is out of the range of %s", i, f.kind).AsOutOfRange()
 			}
 			u = uint64(i)
 		}
 	}
 	if !f.isLong() && u > math.MaxUint32 {
-		return 0, wrong("%d is out of the range of %s", u, f.kind)
+		return 0, wrong("%d is out of the range of %s", u, f.kind).AsOutOfRange()
 	}
 	return u, nil
 }

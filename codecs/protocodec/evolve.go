@@ -249,6 +249,9 @@ func (e *evolver) change(f *field, d protoreflect.FieldDescriptor, body *ast.Mes
 		t = inside
 	}
 	text, err := e.one(t, name+"_"+member.Name)
+	if t.Outgrown && f.kind == protoreflect.Sint32Kind {
+		text = "sint64" // int64 has another encoding
+	}
 	if err == nil {
 		from, to := e.span(node.FldType)
 		e.replace(from, to, text)

@@ -285,15 +285,18 @@ func (b *builder) enum(d protoreflect.EnumDescriptor) *enum {
 	values := d.Values()
 	for i := range values.Len() {
 		v := values.Get(i)
-		name, number := string(v.Name()), int32(v.Number())
-		if _, known := e.names[number]; !known {
-			e.names[number] = name
-			e.cells.Symbols, e.cells.Numbers = append(e.cells.Symbols, name), append(e.cells.Numbers, number)
-		}
-		e.numbers[name] = number
-		e.listed = append(e.listed, name)
+		e.add(string(v.Name()), int32(v.Number()))
 	}
 	return e
+}
+
+func (e *enum) add(name string, number int32) {
+	if _, known := e.names[number]; !known {
+		e.names[number] = name
+		e.cells.Symbols, e.cells.Numbers = append(e.cells.Symbols, name), append(e.cells.Numbers, number)
+	}
+	e.numbers[name] = number
+	e.listed = append(e.listed, name)
 }
 
 // cell returns the cell for a number: its name, or the number itself if it has no name.

@@ -11,8 +11,8 @@ import (
 // Takes returns the reason why rows of a type do not match the message type, or nil if they match. Reasons are a member
 // without a field, a required field without a member, or values of a kind that their field never accepts. With every,
 // the field must accept all kinds that a value can have, and if the value can be null, the field must be one that can
-// be unset. Without every, it is enough if the field accepts one of the kinds except null. Takes does not check ranges
-// and the names of enum values, and ignores all parts of the rows whose type is unknown.
+// be unset. Without every, it is enough if the field accepts one of the kinds except null. Takes checks ranges only
+// for codecs.Type.Outgrown. It ignores the names of enum values, and all parts of the rows whose type is unknown.
 func (m *Message) Takes(row *codecs.Type, every bool) *codecs.MemberError {
 	f := fit{every: every, seen: map[fitPair]bool{}}
 	return f.message(m.root, row)
@@ -93,6 +93,9 @@ func (f *fit) one(to *field, t *codecs.Type) *codecs.MemberError {
 		if more := t.Enum.Beyond(to.enum.listed); len(more) > 0 {
 			return wrong("%q is not a value of %s", more[0], to.enum.name)
 		}
+	}
+	if t.Outgrown && (!to.isLong() || t.Kinds.Has(codecs.Uint) && !to.kinds().Has(codecs.Uint)) {
+		return wrong("it may be out of the range of %s", to.describe())
 	}
 	return f.kinds(t, to.holds(f.every), to.describe())
 }

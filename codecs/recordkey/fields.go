@@ -18,7 +18,9 @@ func (k Key) AppendReadings(dst []codecs.Value, paths []codecs.Path) (readings [
 	case k.form == absent || len(paths) == 0:
 		return dst, false
 	case k.value.Kind == codecs.Object:
-		dst = k.appendMembers(dst, paths)
+		if dst = k.appendMembers(dst, paths); len(dst) == from && k.framed {
+			dst = k.renamed().appendMembers(dst, paths)
+		}
 		fits = len(dst) > from
 	case k.value.Kind == codecs.Array && len(paths) > 1:
 		each(k.value, func(_ string, v codecs.Value) { dst = append(dst, v) })

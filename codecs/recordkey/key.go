@@ -62,6 +62,18 @@ func (k Key) Exact() Key {
 	return k
 }
 
+// renamed returns the key with the value of Decoder.Renamed. It must not be used for the name of the key.
+func (k Key) renamed() Key {
+	if !k.framed {
+		return k
+	}
+	k.value = k.reader.decoder.Renamed(bytesOf(k.text), k.value)
+	if k.exact {
+		return k.Exact()
+	}
+	return k
+}
+
 // AppendValues appends the values of the key without their names and types, in the order of the names. It is the same
 // for {"id":"1"}, Struct{id=1} and 1, which the converters of keys and of headers may write for the same row.
 func (k Key) AppendValues(dst []byte) []byte {

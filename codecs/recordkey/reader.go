@@ -31,6 +31,9 @@ type Decoder interface {
 	// Decode returns the value of a key, which is valid until the next call. It is null if the key has no schema.
 	// ambiguous means that the key may also be a binary number that only looks framed.
 	Decode(key []byte) (v codecs.Value, ambiguous bool)
+	// Renamed returns the value of a decoded key with the names that its fields and enum values had when the subjects
+	// were pinned. written is the result of Decode, and is returned for the pinned versions themselves.
+	Renamed(key []byte, written codecs.Value) codecs.Value
 	// AppendQualifier appends what distinguishes a decoded key from different keys with the same canonical value.
 	AppendQualifier(dst, key []byte, canonical codecs.Value) []byte
 	// Outdated reports whether the present subjects may identify the keys so far differently from the pinned ones.
@@ -94,7 +97,7 @@ func (r *Reader) Values(ctx context.Context, keys [][]byte) ([]codecs.Value, err
 	clear(r.values)
 	r.values = r.values[:0]
 	for _, key := range keys {
-		v := r.Read(key).Exact().value
+		v := r.Read(key).renamed().Exact().value
 		switch v.Kind {
 		case codecs.Missing:
 			v = codecs.NullValue()
