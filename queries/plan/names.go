@@ -32,6 +32,9 @@ type Names struct {
 	// PresentTypes makes Plan.Row use the row types that the envelopes of the newest Records have. It also turns off the
 	// warnings about records.
 	PresentTypes bool
+	// AllVersions makes Plan.Row describe what the query computes from all versions of the schemas of its sources. Such
+	// a plan must not be run. It needs PresentTypes.
+	AllVersions bool
 	// Pins is what Plan.Pins returned when the query was created. It selects the same formats again, even if other
 	// schemas have been registered since. nil selects the current formats.
 	Pins []string

@@ -46,7 +46,10 @@ type Config struct {
 	StopOnError bool
 	// RowType returns the type of the results, as far as it is known. It is needed for sinks with columns.
 	RowType func(ctx context.Context) (*codecs.Type, error)
-	Query   // needed for sinks to files, and with Tables
+	// WidestRowType is like RowType, with the fields and the wider types that any version of a source's schema passes on
+	// to the results. If it is nil, the schema of the sink does not follow these.
+	WidestRowType func(ctx context.Context) (*codecs.Type, error)
+	Query         // needed for sinks to files, and with Tables
 	// Ended is closed when the query has completed or failed, so that rows need not wait for others. It may be nil.
 	Ended   <-chan struct{}
 	Healthy func() // called after each write, and when nothing is left to write

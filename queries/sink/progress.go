@@ -2,6 +2,9 @@ package sink
 
 import (
 	"context"
+	"fmt"
+	"strconv"
+	"strings"
 
 	"leat/log"
 	"leat/log/bus"
@@ -55,6 +58,7 @@ func LoadProgress(
 		From       log.Offset  `json:"from"`
 		Skipped    int64       `json:"skipped"`
 		LastSkip   *Skip       `json:"last_skip"`
+		Omitted    []string    `json:"omitted"`
 		Partitions int32       `json:"partitions"`
 		Unwritten  *log.Offset `json:"unwritten"`
 	}](doc)
@@ -63,7 +67,25 @@ func LoadProgress(
 	if w, ok := s.Options.(Warner); ok && err == nil {
 		p.Warnings, err = w.Warnings(&s, doc)
 	}
+	if d.Omitted != nil {
+		p.Warnings = append(p.Warnings, omissionWarning(&s, d.Omitted))
+	}
 	return p, true, err
+}
+
+// omissionWarning describes the fields that a sink has left out of records, because its schema lacks them.
+func omissionWarning(s *Sink, fields []string) string {
+	quoted := make([]string, len(fields))
+	for i, name := range fields {
+		quoted[i] = strconv.Quote(name)
+	}
+	why := "a version with them could not be registered"
+	remedy := "register one or change the subject's compatibility level"
+	if s.Format.Schema != "" {
+		why, remedy = `the option "schema" has chosen it`, "choose one that has them"
+	}
+	return fmt.Sprintf("sink %s has left out %s, because its schema lacks these fields and %s; to write them, %s, and "+
+		"rebuild the query", s, strings.Join(quoted, ", "), why, remedy)
 }
 
 // SaveDoc writes a document together with t. It fails if the document has another version by now, so that only one of

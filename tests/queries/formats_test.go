@@ -47,9 +47,8 @@ func TestTopicEvolves(t *testing.T) {
 		querytest.Append(t, b, 0, querytest.Avro(t, v2, eventV2, `{"t":2,"k":"b","v":2,"old":"y","extra":"z"}`), querytest.Avro(t, 0, eventV1, `{"t":3,"k":"c","v":3,"old":"z"}`))
 		rows = append(rows, `{"t":2,"k":"b","v":2,"old":"y"}`, `{"t":3,"k":"c","v":3,"old":"z"}`)
 		m.wantResults(rows...)
-		warning := `topic "in": the schema with the id 2 does not fit the schema in-value version 1, so the fields that differ are read as written: field "v" of Event: long cannot be read as int`
-		if s := m.status("q"); len(s.Warnings) != 1 || s.Warnings[0] != warning {
-			t.Errorf("warnings %q, want %q", s.Warnings, warning)
+		if s := m.status("q"); len(s.Warnings) > 0 {
+			t.Errorf("a wider number causes the warnings %q", s.Warnings)
 		}
 		m.stop()
 

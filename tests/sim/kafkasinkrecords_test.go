@@ -174,3 +174,26 @@ func TestKafkaSinkMessage(t *testing.T) {
 		p.expectDeadLetters("q", 1, `"kafka`)
 	})
 }
+
+// TestKafkaSinkFollowsNewFields: a new field gets a schema version, or is left out if the registry refuses one.
+func TestKafkaSinkFollowsNewFields(t *testing.T) {
+	testKafkaPair(t, 1, func(t *testing.T, p kafkaPair) {
+		const produce = "/broker/topics/in/produce-ndjson?subject=in-value"
+		register := func(fields string) {
+			p.Admin.Retry("POST", "/subjects/in-value/versions", fmt.Sprintf(`{"schemaType":"PROTOBUF","schema":%q}`,
+				`syntax = "proto3"; message M { int64 id = 1; `+fields+` }`))
+		}
+		p.kafka.CreateTopic("out", 1)
+		register("")
+		simquery.Create(p.Cluster, "q", copyToKafka(`,"format":"protobuf","key":"id","key_format":"avro"`))
+		register("string note = 2;")
+		p.Admin.Retry("POST", produce, `{"id":1,"note":"a"}`)
+		p.awaitWritten("q", 1)
+		p.kafka.Admin.Retry("PUT", "/mode/out-value", `{"mode":"READONLY"}`)
+		register("string note = 2; string more = 3;")
+		p.Admin.Retry("POST", produce, `{"id":2,"note":"b","more":"c"}`)
+		p.awaitWritten("q", 2)
+		p.awaitDecoded("out", `{"id":1}={"id":1,"note":"a"}`, `{"id":2}={"id":2,"note":"b"}`)
+		expectAnswer(t, p.Admin.Call("GET", "/queries/q", ""), 200, `has left out "more"`)
+	})
+}

@@ -150,6 +150,7 @@ func (w *writer) store(ctx context.Context, skipped []sink.Skip) error {
 	progress := w.Saved
 	progress.From, progress.End = w.next, w.next
 	progress.PositionsFrom = w.positionsFrom
+	progress.Omitted = w.encoder.WithOmitted(progress.Omitted)
 	var letters log.Block
 	var buf []byte
 	for _, skip := range skipped {

@@ -30,7 +30,8 @@ type Encoder struct {
 
 	evolving  evolvingFormat    // nil unless the sink keeps types
 	newSymbol *codecs.NewSymbol // that the row after the last one of Read needs
-	rowType   *codecs.Type      // nil until a symbol is missing
+	rowType   *codecs.Type      // nil until a row is refused
+	growth    growth
 
 	// These buffers are reused.
 	row                  Row
@@ -66,6 +67,10 @@ func (e *Encoder) openFormat(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("write to topic %q: %w", format.Topic, err)
 	}
+	if e.config.WidestRowType != nil {
+		e.growth.format, _ = f.(growingFormat)
+		e.growth.tried = map[string]bool{}
+	}
 	if format.KeepTypes {
 		e.evolving, _ = f.(evolvingFormat)
 	}
@@ -80,9 +85,9 @@ func (e *Encoder) FreeBuffers() { e.row, e.headers, e.buf = Row{}, nil, nil }
 
 // Read calls take for the rows in [from, to) that the sink does not omit, and returns the offset at which to continue.
 // A row is valid only during the call. Read stops after maxBytes of rows unless that is 0, before a row for which take
-// returns false, and before a row that needs a new enum symbol. If it returns from, the caller has to call Unblock.
+// returns false, and before a row that may need another schema. If it returns from, the caller has to call Unblock.
 func (e *Encoder) Read(from, to log.Offset, maxBytes int, take func(*Row) bool) (end log.Offset, err error) {
-	e.newSymbol = nil
+	e.newSymbol, e.growth.refusal = nil, nil
 	var headers *[]log.Headers
 	if !e.IsPlain() {
 		headers = &e.headers
@@ -100,13 +105,16 @@ func (e *Encoder) Read(from, to log.Offset, maxBytes int, take func(*Row) bool) 
 	return end, err
 }
 
-// Unblock handles a Read of [from, to) that has made no progress. Either it adds a missing symbol to the schema, or it
-// reports that the log ends early.
+// Unblock handles a Read of [from, to) that has made no progress. Either it works towards a schema for the next row, or
+// it reports that the log ends early.
 func (e *Encoder) Unblock(ctx context.Context, from, to log.Offset) error {
-	if e.newSymbol == nil {
-		return sink.ErrShort(e.config.LogTopic(), from, to)
+	switch {
+	case e.newSymbol != nil:
+		return e.addSymbol(ctx)
+	case e.growth.refusal != nil:
+		return e.grow(ctx, from, to)
 	}
-	return e.addSymbol(ctx)
+	return sink.ErrShort(e.config.LogTopic(), from, to)
 }
 
 // encodeAll returns the number of rows that were taken or omitted.
@@ -121,7 +129,7 @@ func (e *Encoder) encodeAll(first log.Offset, values, logKeys [][]byte, take fun
 		}
 		*r = Row{Offset: first + log.Offset(i), LogKey: logKeys[i]}
 		r.Err = e.encode(r, i, value)
-		if e.newSymbol != nil || !take(r) {
+		if e.newSymbol != nil || e.growth.refusal != nil || !take(r) {
 			return i
 		}
 	}
@@ -140,7 +148,9 @@ func (e *Encoder) encode(r *Row, i int, value []byte) (err error) {
 		r.Record.Value = value
 	default:
 		if e.value, err = e.values.Append(e.value[:0], e.withDetails(value, e.headers[i])); err != nil {
-			e.newSymbol = e.missingSymbol(err)
+			if e.newSymbol = e.missingSymbol(err); e.newSymbol == nil {
+				e.growth.refusal = e.growth.obstacle(r.Offset, err)
+			}
 			return err
 		}
 		r.Record.Value = e.value

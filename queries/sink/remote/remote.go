@@ -26,6 +26,7 @@ type Progress struct {
 	End      log.Offset `json:"end"`
 	Skipped  int64      `json:"skipped,omitempty"` // rows before From that the target has refused
 	LastSkip *sink.Skip `json:"last_skip,omitempty"`
+	Omitted  []string   `json:"omitted,omitempty"` // new fields that records in Kafka lack
 	// Run is a random part of the name by which the target knows the sink, "" if release 0.2 has sent the first
 	// batch to a webhook. It changes between two batches after the data, or the target, was restored from a backup.
 	Run string `json:"run,omitempty"`

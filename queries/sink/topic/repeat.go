@@ -16,6 +16,7 @@ import (
 
 // repeat appends the recorded batch again.
 func (t *writer) repeat(ctx context.Context) error {
+	t.encoder.KeepSchema(t.saved.End)
 	end, err := t.collect(t.saved.From, t.saved.End, 0)
 	if err != nil {
 		return err

@@ -100,6 +100,7 @@ type progress struct {
 	Skipped  int64      `json:"skipped,omitempty"`
 	Skips    int64      `json:"skips,omitempty"`
 	LastSkip *sink.Skip `json:"last_skip,omitempty"`
+	Omitted  []string   `json:"omitted,omitempty"` // new fields that records lack
 	// Sealed means that the query was restarted, so nothing more may be written.
 	Sealed bool `json:"sealed,omitempty"`
 }
@@ -289,6 +290,7 @@ func (t *writer) save(ctx context.Context, from log.Offset) error {
 	next := t.saved
 	next.From, next.End = from, from
 	next.Skipped, next.Skips = next.Skipped+next.Skips+t.skips, 0
+	next.Omitted = t.encoder.WithOmitted(next.Omitted)
 	if t.lastSkip != nil {
 		next.LastSkip = t.lastSkip
 	}

@@ -157,8 +157,17 @@ func (c *Catalogue) PlannedRow(ctx context.Context, q *Query) (*codecs.Type, err
 // RowType returns the present type of the results of a version. It can differ from that in the plan, because the types
 // of sources and in Debezium's envelopes change with their tables.
 func (c *Catalogue) RowType(ctx context.Context, q *Query) (*codecs.Type, error) {
+	return c.rowType(ctx, q, false)
+}
+
+// WidestRowType is like RowType with plan.Names.AllVersions.
+func (c *Catalogue) WidestRowType(ctx context.Context, q *Query) (*codecs.Type, error) {
+	return c.rowType(ctx, q, true)
+}
+
+func (c *Catalogue) rowType(ctx context.Context, q *Query, allVersions bool) (*codecs.Type, error) {
 	p, err := c.compile(ctx, q, plan.Names{
-		Records: c.topics, PresentTypes: true, Tables: c.SourceTables(ctx),
+		Records: c.topics, PresentTypes: true, AllVersions: allVersions, Tables: c.SourceTables(ctx),
 	})
 	if err != nil {
 		return nil, err
@@ -167,7 +176,7 @@ func (c *Catalogue) RowType(ctx context.Context, q *Query) (*codecs.Type, error)
 }
 
 // PresentRow implements rowformat.PresentRows.
-func (c *Catalogue) PresentRow(ctx context.Context, w *spec.Writer) (*codecs.Type, error) {
+func (c *Catalogue) PresentRow(ctx context.Context, w *spec.Writer, allVersions bool) (*codecs.Type, error) {
 	q, err := c.Find(w.Name)
 	if err != nil {
 		return nil, err
@@ -175,7 +184,7 @@ func (c *Catalogue) PresentRow(ctx context.Context, w *spec.Writer) (*codecs.Typ
 	if q.ID != w.ID {
 		return nil, fault.New(fault.NotFound, "unknown_query", "query %q has been rebuilt or restarted", w.Name)
 	}
-	return c.RowType(ctx, q)
+	return c.rowType(ctx, q, allVersions)
 }
 
 func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*plan.Plan, error) {

@@ -23,7 +23,8 @@ const WholeIdentity = "(identity)"
 // PresentRows knows the types in the envelopes that other queries read.
 type PresentRows interface {
 	// PresentRow returns the present type of the rows of a query. It fails if the query has another version now.
-	PresentRow(ctx context.Context, w *spec.Writer) (*codecs.Type, error)
+	// allVersions is that of plan.Names.
+	PresentRow(ctx context.Context, w *spec.Writer, allVersions bool) (*codecs.Type, error)
 }
 
 // resultFormat is the codecs.Format of the results of another query: JSON whose values get their types back.
@@ -34,14 +35,16 @@ type resultFormat struct {
 	// writer is sure to have read a change that has them.
 	rows    PresentRows // nil if they do not
 	present atomic.Pointer[codecs.Type]
+
+	allVersions bool // see PresentRows
 }
 
 // Results returns the format of the results of a query. rows may be nil. If present is set, rows is asked at once, and
 // not only when records are decoded.
-func Results(ctx context.Context, w *spec.Writer, rows PresentRows, present bool) codecs.Format {
+func Results(ctx context.Context, w *spec.Writer, rows PresentRows, present, allVersions bool) codecs.Format {
 	// Each source has a copy, because the type of an expression depends on whether its operands share their types.
-	f := &resultFormat{writer: w, row: spec.AsStored(w.Row)}
-	if w.Evolves {
+	f := &resultFormat{writer: w, row: spec.AsStored(w.Row), allVersions: allVersions}
+	if w.Evolves || allVersions {
 		f.rows = rows
 	}
 	if present {
@@ -55,7 +58,7 @@ func (f *resultFormat) lookUp(ctx context.Context) error {
 	if f.rows == nil || f.present.Load() != nil {
 		return nil
 	}
-	row, err := f.rows.PresentRow(ctx, f.writer)
+	row, err := f.rows.PresentRow(ctx, f.writer, f.allVersions)
 	switch {
 	case fault.Retryable(err) || ctx.Err() != nil:
 		return err

@@ -30,13 +30,18 @@ func (b *Binding) PassedTypes(q *sql.Query) (all, nested *codecs.Type) {
 }
 
 // AnnotatedResultType returns the type of the output rows. Unlike in ResultType, a column that a SQL query copies
-// unchanged from a source keeps the type annotation (codecs.Annotation) from the source's schema.
+// unchanged from a source keeps the type annotation (codecs.Annotation) from the source's schema. With AllVersions,
+// such a jsonb column has its whole type from there.
 func (b *Binding) AnnotatedResultType() *codecs.Type {
 	row := b.ResultType()
 	if b.Query.Statement == nil {
 		return row
 	}
 	for i, from := range b.Query.Statement.Query.PassedTypes(b.SchemaType) {
+		if b.AllVersions && from != nil && row.Fields[i].Type.Contains(isJSON) {
+			row.Fields[i].Type = from.With(codecs.Kinds(codecs.Null))
+			continue
+		}
 		for to := row.Fields[i].Type; to != nil && from != nil; to, from = to.Items, from.Items {
 			if to.Logical != codecs.LogicalJSON && to.Enum == nil {
 				to.Annotation = from.Annotation
@@ -45,6 +50,8 @@ func (b *Binding) AnnotatedResultType() *codecs.Type {
 	}
 	return row
 }
+
+func isJSON(t *codecs.Type) bool { return t.Logical == codecs.LogicalJSON }
 
 // withTextTimes converts a temporal type, or an array of one, to the string representation that SQL queries output. It
 // returns other types unchanged.

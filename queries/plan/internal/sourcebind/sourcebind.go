@@ -38,6 +38,7 @@ type Config struct {
 	PresentRows            rowformat.PresentRows
 	Pins, SchemasOf        []string
 	PresentTypes, Existing bool
+	AllVersions            bool
 
 	// What an existing query keeps. These fields come from plan.Semantics, which documents them.
 	Settings    expr.Settings

@@ -55,7 +55,7 @@ func (b *Binding) bindDatabaseTable(s *topicSource) {
 // bindQueryResults sets the format of s, an input that reads the results of an upstream query.
 func (b *Binding) bindQueryResults(s *topicSource) {
 	w := s.Writer
-	s.Format = rowformat.Results(b.ctx, w, b.PresentRows, b.PresentTypes)
+	s.Format = rowformat.Results(b.ctx, w, b.PresentRows, b.PresentTypes, b.AllVersions)
 	s.fields.Format = s.Format
 	if w.Evolves {
 		s.fields.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: s.fields.Zone}
