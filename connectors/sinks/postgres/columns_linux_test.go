@@ -68,6 +68,14 @@ var ownTables = []script{
 		columns("id bigint,d timestamp without time zone,f numeric,u text,new time without time zone"),
 		has("1|2024-03-05 00:00:00|0.30000000000000004||; 2|2024-03-05 14:07:00.123456|0.12345678901234567891|x|"),
 	}},
+	{"the schema of the source gets a version", wholeRows, []step{
+		declare(map[string]*codecs.Type{"n": typeOf(codecs.Int, 0)}),
+		declareLater(map[string]*codecs.Type{"n": typeOf(codecs.Int, 0).With(codecs.Kinds(codecs.Float)),
+			"raw": typeOf(codecs.Bytes, 0), "f": typeOf(codecs.Float, 0)}),
+		write(`{"id":1,"n":1}`), columns("id bigint,n bigint"),
+		write(`{"id":2,"n":1.5,"raw":"/w==","f":2}`), columns("id bigint,n numeric,raw bytea,f double precision"),
+		has(`1|1||; 2|1.5|\xff|2`),
+	}},
 	{"a TIME of MySQL is no time of day", wholeRows, []step{
 		declare(map[string]*codecs.Type{"t": typeOf(codecs.String, codecs.LogicalTime)}),
 		write(`{"id":1,"t":"14:07:00.000000"}`), columns("id bigint,t time without time zone"),

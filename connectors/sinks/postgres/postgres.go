@@ -95,6 +95,8 @@ type tableWriter struct {
 	shape *tableShape
 	// rowType is the type of the rows when it was last needed, nil before.
 	rowType *codecs.Type
+	// widest is the result of WidestRowType when the table last needed a change, or else rowType as it was then.
+	widest *codecs.Type
 	// inUTC has the members that are declared as timestamps without a zone, and are written with a Z nevertheless, as
 	// those of a source are. Their values are no reason to look at the table again.
 	inUTC map[string]bool

@@ -181,7 +181,7 @@ func (r *tableRound) layOut(ctx context.Context, tx *transaction, b *tableBatch)
 	if !b.needsChange(b.rows) {
 		return t.convert(ctx, b.tableLayout, b.rows)
 	}
-	if t.rowType, err = t.RowType(ctx); err != nil {
+	if err = t.loadTypes(ctx); err != nil {
 		return err
 	}
 	if r.migrates {

@@ -1,6 +1,7 @@
 package postgres_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -122,6 +123,7 @@ type rig struct {
 	bus     *fakebus.Bus
 	plan    *plan.Plan
 	row     *codecs.Type
+	widest  *codecs.Type // nil = row
 	writer  Writer
 	err     error // of the last attempt to write
 	rounds  bool  // each step that writes is one round
@@ -191,7 +193,8 @@ func (r *rig) catchUp(t *testing.T) {
 		r.writer = Config{
 			ID: "q1", Name: "q", Shard: fakebus.DataShard, Sources: []string{"in"}, Sink: r.plan.Sinks[0], Logs: r.bus,
 			Docs: r.bus, Driver: r.connections, StopOnError: r.plan.StopOnError,
-			RowType: func(context.Context) (*codecs.Type, error) { return r.row, nil },
+			RowType:       func(context.Context) (*codecs.Type, error) { return r.row, nil },
+			WidestRowType: func(context.Context) (*codecs.Type, error) { return cmp.Or(r.widest, r.row), nil },
 		}.NewWriter()
 		r.err = r.writer.Open(t.Context())
 	}
@@ -291,6 +294,15 @@ func declare(types map[string]*codecs.Type) step {
 		for name, t := range types {
 			r.row.Fields = append(r.row.Fields, codecs.TypeField{Name: name, Type: t})
 		}
+	}
+}
+
+// declareLater is like declare for the types that other versions of the source's schema add.
+func declareLater(types map[string]*codecs.Type) step {
+	return func(t *testing.T, r *rig) {
+		own := r.row
+		declare(types)(t, r)
+		r.row, r.widest = own, r.row
 	}
 }
 

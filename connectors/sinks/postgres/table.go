@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"leat/codecs"
 	"leat/connectors/sinks/internal/rawjson"
+	"leat/internal/fault"
 	"leat/log"
 )
 
@@ -150,7 +152,7 @@ func (t *tableWriter) adapt(ctx context.Context, l *tableLayout, rows []*tableRo
 		err = t.requestRefill(ctx)
 	}
 	if err == nil && l.needsChange(rows) {
-		if t.rowType, err = t.RowType(ctx); err != nil {
+		if err = t.loadTypes(ctx); err != nil {
 			return err
 		}
 		var changes []tableChange
@@ -162,6 +164,22 @@ func (t *tableWriter) adapt(ctx context.Context, l *tableLayout, rows []*tableRo
 		t.shape = l.shape
 	}
 	return err
+}
+
+// loadTypes looks up the types by which typesFor chooses the columns.
+func (t *tableWriter) loadTypes(ctx context.Context) (err error) {
+	t.rowType, err = t.RowType(ctx)
+	t.widest = t.rowType
+	if err != nil || t.WidestRowType == nil {
+		return err
+	}
+	switch widest, err := t.WidestRowType(ctx); {
+	case err == nil:
+		t.widest = widest
+	case fault.Retryable(err) || ctx.Err() != nil:
+		return err
+	}
+	return nil // if a version of a schema does not fit the query, the query's own version counts
 }
 
 // alter locks the table, and makes the changes that it needs then. look describes it again.
@@ -298,12 +316,16 @@ func (t *tableWriter) changes(l *tableLayout, rows []*tableRow) (changes []table
 }
 
 // typesFor returns the types that the columns of the members need, "" where there is nothing but null to go by. A
-// value that contradicts the declared type of its member does not change the column: Postgres decides about it.
+// value that contradicts the declared type of its member does not change the column: Postgres decides about it. Other
+// versions of a source's schema count only for their new fields, and for values that do not fit.
 func (t *tableWriter) typesFor(l *tableLayout, rows []*tableRow) map[*rowMember]string {
 	types, declared := map[*rowMember]string{}, map[*rowMember]string{}
 	l.markDurations(t.rowType)
 	for _, m := range l.members {
 		declared[m] = declaredType(t.rowType, m.name)
+		if !t.rowType.Leads(codecs.MemberPath(m.name)) {
+			declared[m] = declaredType(t.widest, m.name)
+		}
 		if m.isDuration && t.Sink.Format.KeepTypes {
 			declared[m] = strings.Replace(declared[m], sqlBigint, sqlInterval, 1)
 		}
@@ -316,6 +338,9 @@ func (t *tableWriter) typesFor(l *tableLayout, rows []*tableRow) map[*rowMember]
 		for _, c := range row.cells {
 			if m := c.member; !rawjson.IsNull(c.value) && !c.fits(types[m]) {
 				next := cmp.Or(declared[m], valueType(c.value))
+				if wider := declaredType(t.widest, m.name); strings.HasPrefix(wider, sqlNumeric) {
+					next = wider
+				}
 				if next == sqlTime && !fits(sqlTime, c.value) && fits(sqlInterval, c.value) {
 					next = sqlInterval // the TIME of MySQL may be negative, or longer than a day
 				}
