@@ -13,6 +13,11 @@ import (
 // get the current version.
 func (a *Admin) Version() feature.Version { return a.version.Active() }
 
+// Require returns Unavailable "not_ready" if the cluster version lacks f. It confirms the version before it refuses.
+func (a *Admin) Require(ctx context.Context, f feature.Feature) error {
+	return a.version.Require(ctx, f)
+}
+
 // VersionStatus returns the cluster version, and the members that prevent raising it because they are unreachable or
 // run an older release. It returns the zero value while a starting node does not know the cluster's first version.
 func (a *Admin) VersionStatus() feature.Status {

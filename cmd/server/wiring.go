@@ -85,6 +85,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Moments:        e.node.Moments,
 		Settings:       own.Storage.Settings,
 		Confirm:        own.Documents.ConfirmOthers,
+		Require:        own.Admin.Require,
 		Health:         queryHealth{own.Admin, own.Topics},
 		MirrorSources:  mirrorSources{own.Topics, e},
 		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },

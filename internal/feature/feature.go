@@ -10,6 +10,9 @@ type Feature struct {
 	Name  string // completes "release 0.7 has no"
 }
 
+// Edits are the edits of a query that keep its state, although they change what the state holds or how it is read.
+var Edits = Feature{Since: V08, Name: "edits of this kind that keep the state"}
+
 // Has reports whether a cluster of version v may use f.
 func (v Version) Has(f Feature) bool { return v >= f.Since }
 

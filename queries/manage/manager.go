@@ -8,6 +8,7 @@ import (
 	"log/slog"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/engine"
@@ -92,6 +93,8 @@ type ManagerConfig struct {
 	// Confirm waits until this node has applied all acknowledged writes of one shard. It is a narrower form of
 	// Topics.Barrier, and may be nil.
 	Confirm func(ctx context.Context, shard uint64) error
+	// Require returns an error if the version of the cluster lacks f. If it is nil, all features may be used.
+	Require func(ctx context.Context, f feature.Feature) error
 	// Health reports the shards that this node cannot serve. It is nil if the node always serves all shards.
 	Health status.Health
 	// SourceProgress returns the state and latest cut of the named source. If it is nil, no result is reported as
@@ -152,6 +155,9 @@ func NewManager(c ManagerConfig) *Manager { return newManager(c, false) }
 func newManager(c ManagerConfig, dryRun bool) *Manager {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	if c.Require == nil {
+		c.Require = func(_ context.Context, f feature.Feature) error { return feature.Latest.Require(f) }
 	}
 	c.Options.Logger = c.Logger
 	m := &Manager{config: c}

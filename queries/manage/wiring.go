@@ -84,7 +84,7 @@ func (m *Manager) wireCalls(dryRun bool) {
 	m.Changes = change.New(change.Config{
 		Topics: c.Topics, Docs: c.Docs, Sinks: c.Sinks, SinkKinds: c.SinkKinds, Formats: c.Formats,
 		StateBytes: c.StateBytes, MirrorSources: c.MirrorSources, Node: c.node(), Catalogue: m.catalogue, Tables: m.Tables,
-		Dependencies: m.Dependencies, Writers: m.writers, Statuses: m.Status, Runner: m.Runner,
+		Dependencies: m.Dependencies, Writers: m.writers, Statuses: m.Status, Runner: m.Runner, Require: c.Require,
 	})
 	m.Previews = preview.New(preview.Config{
 		Node: c.node(), Topics: c.Topics, Docs: c.Docs, Catalogue: m.catalogue, Writers: m.writers, Options: c.Options,

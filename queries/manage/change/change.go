@@ -3,6 +3,7 @@ package change
 import (
 	"context"
 
+	"leat/internal/feature"
 	"leat/log/bus"
 	"leat/queries/manage/internal/dependencies"
 	"leat/queries/manage/internal/runner"
@@ -26,6 +27,7 @@ type Config struct {
 	SinkKinds     sink.Kinds
 	Formats       plan.Formats
 	StateBytes    int64
+	Require       func(ctx context.Context, f feature.Feature) error
 	MirrorSources mirrors.Sources
 
 	Node         supervisor.Node
@@ -50,6 +52,7 @@ type Service struct {
 	dependencies *dependencies.Graph
 	statuses     *status.Reader
 	runner       *runner.Runner
+	require      func(ctx context.Context, f feature.Feature) error
 
 	compiler    *compiler
 	readerGuard *readerGuard
@@ -63,7 +66,7 @@ type Service struct {
 func New(c Config) *Service {
 	s := &Service{
 		clock: c.Node.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: c.Catalogue,
-		dependencies: c.Dependencies, statuses: c.Statuses, runner: c.Runner,
+		dependencies: c.Dependencies, statuses: c.Statuses, runner: c.Runner, require: c.Require,
 		losses: sweep.Losses{Catalogue: c.Catalogue, Topics: c.Topics, Docs: c.Docs},
 	}
 	s.compiler = &compiler{
