@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
-	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -44,7 +43,7 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	if topic.Owned {
 		return bus.Appended{}, bus.OwnedError(a.Topic, bus.NoWriters)
 	}
-	partition := t.choosePartition(topic, &a)
+	partition, turns := t.choosePartition(topic, &a)
 	if partition < 0 || int(partition) >= len(topic.Shards) {
 		return bus.Appended{}, raftfault.UnknownPartition(a.Topic, partition, int32(len(topic.Shards)))
 	}
@@ -81,6 +80,9 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	}
 	if err := refusedAppend(r.Code, r.Body, &a); err != nil {
 		return bus.Appended{}, err
+	}
+	if turns != nil {
+		turns.noteStored(s, partition)
 	}
 	if a.Everywhere {
 		if err := t.router.AwaitVoters(ctx, s, r.Outcome.Index); err != nil {
@@ -184,17 +186,18 @@ func (t *Topics) finishCreation(ctx context.Context, name string) error {
 	return t.openPartitions(ctx, topic)
 }
 
-// choosePartition returns the partition for an append.
-func (t *Topics) choosePartition(topic *state.Topic, a *bus.Append) int32 {
+// choosePartition returns the partition for an append. turns is nil unless it was chosen round-robin.
+func (t *Topics) choosePartition(topic *state.Topic, a *bus.Append) (partition int32, turns *roundRobin) {
 	switch {
 	case a.Partition != bus.AnyPartition:
-		return a.Partition
+		return a.Partition, nil
 	case len(a.Key) > 0:
-		return t.KeyPartition(a.Key, bus.KeyHash(topic.KeyHash), int32(len(topic.Shards)))
+		return t.KeyPartition(a.Key, bus.KeyHash(topic.KeyHash), int32(len(topic.Shards))), nil
 	case a.IdempotencyKey != "":
-		return int32(shards.HashName(a.IdempotencyKey) % uint64(len(topic.Shards)))
+		return int32(shards.HashName(a.IdempotencyKey) % uint64(len(topic.Shards))), nil
 	}
-	return t.nextPartition(topic)
+	turns = t.shared.roundRobinOf(topic)
+	return turns.next(t.shards, topic), turns
 }
 
 // KeyPartition returns the partition for records with a key, in a topic with this hash function and number of
@@ -225,67 +228,6 @@ func murmur2(key []byte) uint32 {
 	}
 	h = (h ^ h>>13) * factor
 	return h ^ h>>15
-}
-
-// preferLed returns the first partition whose shard this node leads, searching cyclically from the given partition. If
-// there is none, it returns the first partition whose shard is not down, or else the given partition.
-func preferLed(s *shards.Set, topic *state.Topic, partition int32) int32 {
-	count := int32(len(topic.Shards))
-	for i := range count {
-		if next := (partition + i) % count; s.Leads(topic.Shards[next]) {
-			return next
-		}
-	}
-	for i := range count {
-		if next := (partition + i) % count; !s.Get(topic.Shards[next]).IsDown() {
-			return next
-		}
-	}
-	return partition
-}
-
-// roundRobin is the round-robin state of a topic. The upper 32 bits are the batch number of the last append, and the
-// lower 32 bits are its partition.
-type roundRobin struct{ last atomic.Uint64 }
-
-// nextPartition chooses partitions round-robin. Appends that are batched into one raft proposal all go to the same
-// partition, so that many small appends can share a few storage frames. For a client that waits for each response, the
-// partition changes with every append.
-//
-// Only partitions whose shard this node leads are used. If there are none, all partitions are used, and the partition
-// changes with every append, because the batching then happens on other nodes.
-func (t *Topics) nextPartition(topic *state.Topic) int32 {
-	have, ok := t.shared.roundRobins.Load(topic.ID)
-	if !ok {
-		have, _ = t.shared.roundRobins.LoadOrStore(topic.ID, new(roundRobin))
-	}
-	shardOf := func(partition int32) *shards.Shard { return t.shards.Get(topic.Shards[partition]) }
-	partitions := int32(len(topic.Shards))
-	for last := &have.(*roundRobin).last; ; {
-		old := last.Load()
-		partition := int32(old) % partitions
-		if s := shardOf(partition); s.Leads() && s.Coalescer.NextBatch() == uint32(old>>32) {
-			return partition
-		}
-		partition = preferLed(t.shards, topic, (partition+1)%partitions)
-		if last.CompareAndSwap(old, uint64(shardOf(partition).Coalescer.NextBatch())<<32|uint64(partition)) {
-			return partition
-		}
-	}
-}
-
-// pruneRoundRobins removes the round-robin state of every topic that is not in topics.
-func (s *topicState) pruneRoundRobins(topics []*state.Topic) {
-	known := make(map[uint64]bool)
-	for _, topic := range topics {
-		known[topic.ID] = true
-	}
-	s.roundRobins.Range(func(id, _ any) bool {
-		if !known[id.(uint64)] {
-			s.roundRobins.Delete(id)
-		}
-		return true
-	})
 }
 
 // Locate returns where a partition is, without asking another node. It returns false if this node does not know it.

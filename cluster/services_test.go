@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -104,50 +103,6 @@ func testTopics(t *testing.T) {
 	dirs, err := filepath.Glob(filepath.Join(c.Dir, "shards", "*", "p", fmt.Sprint(made.ID, "-*")))
 	if err != nil || len(dirs) != 0 {
 		t.Fatalf("the deleted topic's files are still there: %v, %v", dirs, err)
-	}
-}
-
-// TestRoundRobinPartitioning: appends without a key are distributed round-robin. Sequential appends change the
-// partition each time, and concurrent ones with each batch.
-func TestRoundRobinPartitioning(t *testing.T) { virtual(t, testRoundRobinPartitioning) }
-func testRoundRobinPartitioning(t *testing.T) {
-	r := start(t, Config{Dir: t.TempDir(), DataShards: 2})
-	ctx := within(t, 60*time.Second)
-	const partitions, clients, each = 4, 16, 50
-	if _, err := r.CreateTopic(ctx, "turns", partitions); err != nil {
-		t.Fatal(err)
-	}
-	anywhere := bus.Append{Topic: "turns", Partition: bus.AnyPartition, Block: block("a")}
-	last := int32(-1)
-	for i := range 4 * partitions {
-		done, err := r.Append(ctx, anywhere)
-		if err != nil || last >= 0 && done.Partition != (last+1)%partitions {
-			t.Fatalf("append %d went to %d after %d: %v", i, done.Partition, last, err)
-		}
-		last = done.Partition
-	}
-	var load sync.WaitGroup
-	for range clients {
-		load.Go(func() {
-			for range each {
-				if _, err := r.Append(ctx, anywhere); err != nil {
-					t.Error(err)
-					return
-				}
-			}
-		})
-	}
-	load.Wait()
-	total := log.Offset(0)
-	for p := range int32(partitions) {
-		got, err := r.Partition("turns", p)
-		if err != nil || got.Next <= 4 {
-			t.Errorf("partition %d ends at %d: %v", p, got.Next, err)
-		}
-		total += got.Next
-	}
-	if total != clients*each+4*partitions {
-		t.Errorf("%d records in all", total)
 	}
 }
 

@@ -23,6 +23,11 @@ func (l StatementLog) DeleteBefore(_ context.Context, topic string, p int32, bef
 	return 0, 0, l.bus.Trim(topic, p, before)
 }
 
+// KeylessPartition implements tablewrite.Log. It takes the first partition.
+func (l StatementLog) KeylessPartition(bus.Topic) (partition int32, stored func()) {
+	return 0, func() {}
+}
+
 // Locate implements tablewrite.Log.
 func (l StatementLog) Locate(topic string, partition int32) (bus.Location, bool) {
 	at, err := l.bus.Partition(topic, partition)

@@ -146,7 +146,8 @@ func (a *Attempt) finish() {
 	a.deletions = nil
 	// The log can choose the partition only for a single, unconditional Append. Otherwise choose it here.
 	if keyless := a.records[bus.AnyPartition]; len(keyless) > 1 || keyless != nil && a.hasRead() {
-		a.records = blocks{a.write.anyPartition(): keyless}
+		partition, stored := a.write.log.KeylessPartition(a.write.topic)
+		a.records, a.write.stored = blocks{partition: keyless}, stored
 	}
 }
 

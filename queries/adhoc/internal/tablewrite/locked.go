@@ -3,7 +3,6 @@ package tablewrite
 import (
 	"context"
 	"maps"
-	"math/rand/v2"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -114,18 +113,6 @@ func (w *write) appendAll(ctx context.Context, lock bus.Lock, a *Attempt) error 
 		appending.Go(func() error { return p.write(ctx) })
 	}
 	return appending.Wait()
-}
-
-// anyPartition chooses the partition for records without a key. It avoids those whose shard is down.
-func (w *write) anyPartition() int32 {
-	first := rand.N(w.topic.Partitions)
-	for i := range w.topic.Partitions {
-		p := (first + i) % w.topic.Partitions
-		if at, _ := w.log.Locate(w.topic.Name, p); !at.Offline {
-			return p
-		}
-	}
-	return first
 }
 
 // lockedPartition appends the records of a statement to one partition.

@@ -32,6 +32,8 @@ import (
 type Log interface {
 	Topic(name string) (bus.Topic, bool)
 	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
+	// KeylessPartition chooses a partition as Append does. stored has to be called after a successful write.
+	KeylessPartition(topic bus.Topic) (partition int32, stored func())
 	Locate(topic string, partition int32) (bus.Location, bool)
 	Partition(topic string, partition int32) (bus.Partition, error)
 	Producers(ctx context.Context, topic string, partition int32) ([]bus.ProducerState, error)
@@ -82,6 +84,9 @@ func (w *Writer) Write(ctx context.Context, topic bus.Topic, s Statement) error 
 	one := &write{log: w.log, statement: s, topic: topic, turn: turn{of: &w.turns, queue: queueID{topic: topic.ID}}}
 	defer one.turn.leave()
 	err := one.run(ctx)
+	if err == nil && one.stored != nil {
+		one.stored()
+	}
 	if err != nil && one.contended && errors.Is(ctx.Err(), context.DeadlineExceeded) &&
 		fault.KindOf(err) != fault.Timeout {
 		return sqlstate.Errorf(sqlstate.SerializationFailure,
@@ -99,6 +104,7 @@ type write struct {
 	topic     bus.Topic
 	turn      turn
 	last      *Attempt // the latest complete attempt, or nil
+	stored    func()   // from the last call of Log.KeylessPartition, or nil
 	locksAll  bool     // lock all partitions, because an attempt needed one that was not locked
 	contended bool     // the statement has waited for another write, or has been refused because of one
 	// metProducer is set once the statement has waited for a producer's transaction. Each retry may have to wait for

@@ -53,6 +53,10 @@ func (s *scene) step(name string) error {
 
 func (s *scene) KeyPartition(key []byte, _ bus.KeyHash, _ int32) int32 { return int32(key[0] / 'x') }
 
+func (s *scene) KeylessPartition(bus.Topic) (partition int32, stored func()) {
+	return 1, func() { _ = s.step("stored") }
+}
+
 func (s *scene) Locate(_ string, partition int32) (bus.Location, bool) {
 	if s.twoShards {
 		return bus.Location{Shard: 2 + uint64(partition)}, true
@@ -228,6 +232,18 @@ func TestInsertTakesTheCheapestAtomicWay(t *testing.T) {
 		s.mustWrite(insert(strings.Repeat("4", appendBytes), "y", "y"))
 		s.want("plain txn lock[0 1] append append commit lock[1] append append commit",
 			"a=1 b=1 a=2 a=3 x=2 x=3 y=444444444444 y=444444444444")
+	})
+}
+
+func TestLogChoosesThePartitionOfRowsWithoutAKey(t *testing.T) {
+	inBubble(t, func(s *scene) {
+		s.mustWrite(change{compute: func(ctx context.Context, a *Attempt) error {
+			a.Put(nil, []byte("1"))
+			return a.ReadAll(ctx)
+		}})
+		if at, _ := s.bus.Partition("t", 1); at.Next != 1 || strings.Join(s.steps, " ") != "txn stored" {
+			s.t.Errorf("partition 1 has %d records after %v", at.Next, s.steps)
+		}
 	})
 }
 
