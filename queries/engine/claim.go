@@ -82,6 +82,7 @@ func (c *claimer) try(ctx context.Context) error {
 	if err := cmp.Or(c.topicWatch.CheckTopics(), c.checkOrigin()); err != nil {
 		return err
 	}
+	c.store.Saved.Sources = input.WithDelaysOf(c.flow.plan, c.store.Saved.Sources)
 	next := c.store.Saved
 	if next.Sources, err = c.topicWatch.WithNewPartitions(); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 
 	"leat/queries/expr"
 	"leat/queries/plan/statecompat"
+	"leat/queries/spec"
 )
 
 // compat returns the description of the plan that package statecompat compares.
@@ -47,10 +48,19 @@ func (s *stage) compat() *statecompat.Stage {
 	return d
 }
 
-// Incompatible returns JSON pointers to the edited parts of a spec that prevent the query from keeping its state. It
-// returns nil if the state can be kept. waiting means that the state may have rows that have not been emitted yet.
-func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
-	return statecompat.Incompatible(old.compat(), next.compat(), waiting)
+// Compare returns the changes between the plans of a query before and after an edit. waiting means that the state may
+// have rows that have not been emitted yet.
+func Compare(old, next *Plan, waiting bool) statecompat.Changes {
+	return statecompat.Compare(old.compat(), next.compat(), waiting)
+}
+
+// Delays returns the delay of the watermark of each source.
+func (p *Plan) Delays() (list []spec.Delay) {
+	for i := range p.Sources {
+		s := &p.Sources[i]
+		list = append(list, spec.Delay{Ms: s.WatermarkDelay(), OfAppends: s.MaxDelay > 0})
+	}
+	return list
 }
 
 // IsStateless reports whether each result follows from a single record.

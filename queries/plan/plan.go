@@ -42,6 +42,8 @@ type Plan struct {
 	// MaxStateBytes limits the memory of the state. MaxDiskBytes limits the total size of the keys and values in the
 	// keyed state. 0 means no limit.
 	MaxStateBytes, MaxDiskBytes int64
+	// FirstDelays is what Delays returned when the query was created. It is nil unless an edit has changed a delay.
+	FirstDelays []spec.Delay
 	// Notices are warnings about numbers in the spec that have another meaning in other languages.
 	Notices spec.Warnings
 	// Legacy has the rules that the plan was made with.

@@ -108,7 +108,7 @@ func TestEditsOfStoredColumns(t *testing.T) {
 		{merged, `a == 1`, `d == 1`, "/filter"},
 	} {
 		old, next := compileStateful(t, c.members, nil), compileStateful(t, strings.Replace(c.members, c.old, c.next, 1), nil)
-		if got := strings.Join(Incompatible(old, next, false), " "); got != c.want {
+		if got := strings.Join(Compare(old, next, false).Obstacles(), " "); got != c.want {
 			t.Errorf("%s in place of %s: differences %q, want %q", c.next, c.old, got, c.want)
 		}
 	}

@@ -17,79 +17,39 @@ func Differences(a, b []byte) []string {
 	right, _ := readDocument(b)
 	var d differences
 	d.compare(left.root, right.root)
-	return d.pointers
+	var pointers []string
+	for _, n := range d.nodes[:min(len(d.nodes), maxDifferences)] {
+		pointers = append(pointers, n.Pointer())
+	}
+	return pointers
 }
 
 // ChangedMembers lists the names of the top-level members that differ between two specs, by the rules
 // of Differences.
-func ChangedMembers(a, b []byte) []string {
+func ChangedMembers(a, b []byte) (names []string) {
 	left, _ := readDocument(a)
 	right, _ := readDocument(b)
-	return changedMembers(left.root, right.root, false)
+	var d differences
+	d.compare(left.root, right.root)
+	for _, n := range d.nodes {
+		names = append(names, n.memberOf(left.root, right.root))
+	}
+	return slices.Compact(names)
 }
 
-// ChangedButForPace is like ChangedMembers for two parsed queries or stages, but ignores paceMembers in the sources
-// and deliveryMembers in the sink.
-func ChangedButForPace(a, b *Node) []string { return changedMembers(a, b, true) }
-
-// paceMembers only decide how the watermark moves from now on. It never goes back when they change, so the state of a
-// query does not depend on them.
-var paceMembers = []string{"idle_timeout", "idle_advance", "max_ahead"}
-
-// deliveryMembers lists, by kind of sink, the members that only affect how the next batches are delivered. The sink
-// keeps its position when they change.
-var deliveryMembers = map[string][]string{
-	"files":   {"every", "max_bytes"},
-	"kafka":   {"delivery"},
-	"webhook": {"webhook", "headers", "secret_env", "batch"},
+// memberOf returns the name of the member of a or b that contains n.
+func (n *Node) memberOf(a, b *Node) string {
+	for n.Parent != a && n.Parent != b {
+		n = n.Parent
+	}
+	return n.Name
 }
 
-// isDelivery reports whether n is one of deliveryMembers, or a part of one.
-func (n *Node) isDelivery() bool {
-	sink := n.Parent
-	if sink == nil {
-		return false
-	}
-	if sink.Name != "sink" || sink.Parent.Parent != nil {
-		return sink.isDelivery()
-	}
-	return slices.ContainsFunc(sink.given(), func(kind *Node) bool {
-		return slices.Contains(deliveryMembers[kind.Name], n.Name)
-	})
-}
+// differences collects the innermost nodes at which two documents differ. A node is of the first document, unless only
+// the second has it.
+type differences struct{ nodes []*Node }
 
-func changedMembers(left, right *Node, anyPace bool) (names []string) {
-	for _, m := range left.Children {
-		d := differences{anyPace: anyPace && slices.Contains([]string{"source", "join", "tables", "sink"}, m.Name)}
-		d.compare(m, right.Member(m.Name))
-		if d.pointers != nil {
-			names = append(names, m.Name)
-		}
-	}
-	for _, m := range right.Children {
-		if m.Kind != codecs.Null && left.written(m.Name) == nil && !(anyPace && m.onlyPace()) {
-			names = append(names, m.Name)
-		}
-	}
-	return names
-}
-
-type differences struct {
-	pointers []string
-	anyPace  bool // paceMembers and deliveryMembers may differ
-}
-
-func (d *differences) add(n *Node) {
-	if d.anyPace && n.onlyPace() {
-		return
-	}
-	if d.anyPace && (slices.Contains(paceMembers, n.Name) && n.Parent.Member("topic") != nil || n.isDelivery()) {
-		return
-	}
-	if len(d.pointers) < maxDifferences {
-		d.pointers = append(d.pointers, n.Pointer())
-	}
-}
+func (d *differences) add(n *Node) { d.nodes = append(d.nodes, n) }
 
 func (d *differences) compare(a, b *Node) {
 	if b == nil && a != nil && a.Kind == codecs.Null {
@@ -123,7 +83,7 @@ func (d *differences) compare(a, b *Node) {
 }
 
 func (d *differences) members(a, b *Node) {
-	before := len(d.pointers)
+	before := len(d.nodes)
 	for _, m := range a.Children {
 		d.compare(m, b.Member(m.Name))
 	}
@@ -135,7 +95,7 @@ func (d *differences) members(a, b *Node) {
 	ordered := a.Parent != nil && a.Parent.isSpec() && (a.Name == "select" || a.Name == "aggregate") ||
 		a.Name == "columns" && a.Parent.isTable()
 	sameName := func(x, y *Node) bool { return x.Name == y.Name }
-	if ordered && len(d.pointers) == before && !slices.EqualFunc(a.Children, b.Children, sameName) {
+	if ordered && len(d.nodes) == before && !slices.EqualFunc(a.Children, b.Children, sameName) {
 		d.add(a)
 	}
 }
@@ -148,11 +108,3 @@ func (n *Node) isSpec() bool {
 
 // isTable reports whether a node is a member of "tables".
 func (n *Node) isTable() bool { return n.Parent != nil && n.Parent.Pointer() == "/tables" }
-
-// onlyPace reports whether a node is "tables", or a part of it, and has nothing but paceMembers.
-func (n *Node) onlyPace() bool {
-	if n.isTable() || n.Pointer() == "/tables" {
-		return !slices.ContainsFunc(n.given(), func(m *Node) bool { return !m.onlyPace() })
-	}
-	return n.Parent != nil && n.Parent.isTable() && slices.Contains(paceMembers, n.Name)
-}

@@ -36,16 +36,3 @@ func (n *Node) lines() string {
 	}
 	return strings.Join(lines, "\n")
 }
-
-// IsPace reports whether a member of a source only decides how the watermark moves from now on.
-func IsPace(member string) bool { return slices.Contains(paceMembers, member) }
-
-// DiffersInLimits reports whether two valid specs differ at most in their limits, their idle options, "emit"
-// and deliveryMembers.
-func DiffersInLimits(a, b []byte) bool {
-	left, _ := readDocument(a)
-	right, _ := readDocument(b)
-	return !slices.ContainsFunc(ChangedButForPace(left.root, right.root), func(member string) bool {
-		return !slices.Contains([]string{"results", "max_state_bytes", "max_disk_bytes", "emit"}, member)
-	})
-}

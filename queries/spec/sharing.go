@@ -52,5 +52,5 @@ func (s *Source) readsLike(other *Source) bool {
 			d.compare(s.At.Member(name), other.At.Member(name))
 		}
 	}
-	return d.pointers == nil
+	return d.nodes == nil
 }

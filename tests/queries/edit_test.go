@@ -80,7 +80,7 @@ func TestSemantics13EditRefused(t *testing.T) {
 			{`"tumbling":10`, `"tumbling":20`, "/window"},
 			{`"count()"`, `"count(t)"`, "/aggregate"},
 			{`["k"]`, `["t"]`, "/group_by"},
-			{`"event_time":"t"`, `"event_time":"t","max_out_of_orderness":5`, "/source"},
+			{`"event_time":"t"`, `"event_time":"u"`, "/source"},
 			{`"group_by"`, `"emit":"changes","group_by"`, "/emit"},
 			{`"group_by"`, `"sink":{"topic":"out"},"group_by"`, "/sink"},
 			{`"group_by"`, `"distinct":{"by":["k"],"within":5},"group_by"`, "/distinct"},

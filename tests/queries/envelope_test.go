@@ -219,7 +219,7 @@ func TestEditThatNamesAWrapper(t *testing.T) {
 			`"ttl":"1d","filter":"`+filter+`"}`)
 	}
 	for filter, want := range map[string]bool{"_id != 'b'": true, "_id['$oid'] != 'b'": false} {
-		if got := plan.Incompatible(filtered("_id != 'a'"), filtered(filter), false) == nil; got != want {
+		if got := plan.Compare(filtered("_id != 'a'"), filtered(filter), false).Obstacles() == nil; got != want {
 			t.Errorf("%s keeps the state: %t", filter, got)
 		}
 	}

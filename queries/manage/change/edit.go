@@ -7,9 +7,11 @@ import (
 	"strings"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/plan"
+	"leat/queries/plan/statecompat"
 	"leat/queries/plan/tablechange"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
@@ -127,10 +129,8 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	// The state may hold buffered changes that have not been emitted yet. If the query has an emit interval, assume
 	// that it does, because the job may buffer more changes before it stops.
 	mayHoldChanges := saved.HoldsChanges() || old.ChangesEveryMs > 0
-	if bad := plan.Incompatible(old, next, mayHoldChanges); len(bad) > 0 {
-		return fault.New(fault.Conflict, codeIncompatible,
-			"the state of the query is incompatible with the new spec because of %s: %s recomputes it",
-			strings.Join(bad, ", "), howto.RebuildWithSpec.For(q.Name)).With("differences", bad)
+	if err := s.checkChanges(ctx, q, plan.Compare(old, next, mayHoldChanges)); err != nil {
+		return err
 	}
 	if err := s.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
@@ -140,10 +140,38 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	}
 	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()
 	e.Reads, e.Tables = next.Reads(), next.SourceTables()
+	if e.FirstDelays == nil && !slices.Equal(old.Delays(), next.Delays()) {
+		e.FirstDelays = old.Delays()
+	}
 	if e.StateNumbers == nil && e.StatefulNodes == nil {
 		e.StateNumbers, err = old.StateNumbers()
 	}
 	return err
+}
+
+// checkChanges returns an error unless q keeps its state with the changes, on each node that may have to continue it.
+func (s *Service) checkChanges(ctx context.Context, q *catalogue.Query, changes statecompat.Changes) error {
+	if bad := changes.Obstacles(); bad != nil {
+		return fault.New(fault.Conflict, codeIncompatible,
+			"the state of the query is incompatible with the new spec because of %s: %s recomputes it",
+			strings.Join(bad, ", "), howto.RebuildWithSpec.For(q.Name)).With("differences", bad)
+	}
+	return s.requireEdits(ctx, q, changes.NeedingFeature())
+}
+
+// requireEdits returns an error if the edits of the given members need feature.Edits, and the cluster lacks it. The
+// error is that of the previous release, so that callers fall back to a rebuild during an upgrade.
+func (s *Service) requireEdits(ctx context.Context, q *catalogue.Query, members []string) error {
+	if members == nil {
+		return nil
+	}
+	err := s.require(ctx, feature.Edits)
+	if fault.CodeOf(err) != "not_ready" {
+		return err
+	}
+	return fault.New(fault.Conflict, codeIncompatible,
+		"the query cannot keep its state yet with this change of %s (%v): %s recomputes it",
+		strings.Join(members, ", "), err, howto.RebuildWithSpec.For(q.Name)).With("differences", members)
 }
 
 const codeIncompatible = "state_incompatible"

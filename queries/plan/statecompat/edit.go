@@ -10,15 +10,19 @@ import (
 	"leat/queries/spec"
 )
 
-// Incompatible returns JSON pointers to the edited parts of a spec that prevent the query from keeping its state. It
-// returns nil if both plans have the same stages, and every stage can keep its state. hasPendingRows is true if the
+// An edit keeps the state if each stateful step keeps its identity: its kind, inputs, event time, keys, window and
+// join. Compare checks that twice. Each edited field must be one that is known to leave the identities alone. And the
+// operators of the new plan must fit the stored ones, because a field may also change the columns of another step.
+
+// Effects that several changes have.
+const (
+	fromNowOn     = "applies from now on"
+	changesStored = "changes the rows that the query stores"
+)
+
+// Compare returns the changes between the plans of a query before and after an edit. hasPendingRows is true if the
 // state may hold rows that have not been emitted yet.
-func Incompatible(old, next *Plan, hasPendingRows bool) (pointers []string) {
-	alike := slices.EqualFunc(old.Stages, next.Stages, func(a, b *Stage) bool {
-		return a.Name == b.Name && a.Implicit == b.Implicit && slices.EqualFunc(a.Sources, b.Sources, sameConversion) &&
-			(!hasPendingRows || sameOutputInputs(a, b))
-	})
-	var changed []string
+func Compare(old, next *Plan, hasPendingRows bool) (changes Changes) {
 	for _, after := range next.Stages {
 		at := slices.IndexFunc(old.Stages, func(s *Stage) bool {
 			return s.Name == after.Name && s.Final == after.Final && s.Spec != nil
@@ -27,68 +31,181 @@ func Incompatible(old, next *Plan, hasPendingRows bool) (pointers []string) {
 		case after.Implicit, q == nil:
 			// The planner derived this stage from a stage of the spec, so checking that stage is enough.
 		case at < 0:
-			pointers = append(pointers, q.At.Pointer())
+			c := needsRebuild("adds a stage")
+			c.At, c.Member = q.At.Pointer(), q.At.Pointer()
+			changes = append(changes, c)
 		default:
-			before := old.Stages[at]
-			for _, member := range spec.ChangedButForPace(before.Spec.At, q.At) {
-				pointer := q.At.Pointer() + "/" + member
-				if member == "with" {
-					continue
-				}
-				keeps := member == "sql" && next.continuesStatement(old) ||
-					keepsState(member, before, after, after.Final && next.hasSchema())
-				changed = append(changed, pointer)
-				if !keeps {
-					pointers = append(pointers, pointer)
-				}
-			}
+			changes = append(changes, stageEdit{old, next, old.Stages[at], after}.changes()...)
 		}
 	}
-	// Even an unedited stage may now store different columns, because a stage passes on only the columns that later
-	// stages use.
-	if pointers != nil || (alike || len(old.Stages) == 1 && len(next.Stages) == 1) && next.sameStateLayout(old) {
-		return pointers
+	if changes.Obstacles() != nil || sameStages(old, next, hasPendingRows) && next.sameStateLayout(old) {
+		return changes
 	}
-	if changed == nil {
-		// No stage was edited, so the plans differ only in which stages share the scan of a topic.
-		return []string{"/with"}
+	// No change is incompatible by itself, but together they change what some stage stores.
+	for i := range changes {
+		if c := &changes[i]; !c.harmless {
+			c.State, c.Effect = NeedsRebuild, changesStored
+		}
 	}
-	// No edit is incompatible by itself, but together they change what some stage stores.
-	return changed
+	if changes.Obstacles() == nil {
+		c := needsRebuild("changes which stages read a topic together")
+		c.At, c.Member = "/with", "/with"
+		changes = append(changes, c)
+	}
+	return changes
 }
 
-// keepsState reports whether a stage can keep its state when one field of its spec is edited. member is the name of
-// that field. hasSchema is true if the schema of a sink may be derived from the stage's rows.
-func keepsState(member string, old, next *Stage, hasSchema bool) bool {
+// sameStages reports whether two plans have the same stages, with the same inputs.
+func sameStages(old, next *Plan, hasPendingRows bool) bool {
+	if len(old.Stages) == 1 && len(next.Stages) == 1 {
+		return true
+	}
+	sameSource := func(a, b *sourcebind.Source) bool { return a.Topic == b.Topic && sameConversion(a, b) }
+	return slices.EqualFunc(old.Stages, next.Stages, func(a, b *Stage) bool {
+		return a.Name == b.Name && a.Implicit == b.Implicit && slices.EqualFunc(a.Sources, b.Sources, sameSource) &&
+			slices.Equal(a.inputs(), b.inputs()) && (!hasPendingRows || sameOutputInputs(a, b))
+	})
+}
+
+// inputs returns the IDs of the steps of other stages that s reads.
+func (s *Stage) inputs() (ids []string) {
+	for _, n := range s.Steps {
+		if n.Kind == "input" || n.Kind == "union" {
+			ids = append(ids, n.Inputs...)
+		}
+	}
+	return ids
+}
+
+// stageEdit is a stage before and after an edit, with the plans that it belongs to.
+type stageEdit struct {
+	old, next     *Plan
+	before, after *Stage
+}
+
+func (s stageEdit) changes() (list Changes) {
+	for _, e := range spec.Edits(s.before.Spec.At, s.after.Spec.At) {
+		at, member := e.At.Pointer(), s.after.Spec.At.Pointer()+"/"+e.Member
+		if e.Member == "sql" { // it may be a list of lines
+			at = member
+		}
+		if e.Member == "with" || len(list) > 0 && list[len(list)-1].At == at {
+			continue
+		}
+		c := s.ofField(e)
+		c.At, c.Member = at, member
+		list = append(list, c)
+	}
+	return list
+}
+
+// ofField judges the edit of a field.
+func (s stageEdit) ofField(e spec.Edit) Change {
+	switch e.Kind {
+	case spec.PaceEdit, spec.DeliveryEdit:
+		c := kept(fromNowOn)
+		c.harmless = true
+		return c
+	case spec.DelayEdit:
+		c := kept("applies from now on; the watermark does not go back")
+		c.NeedsFeature = true
+		return c
+	case spec.SourceFilterEdit:
+		return s.ofSourceFilter()
+	}
+	return s.ofMember(e.Member)
+}
+
+// ofMember judges the edit of a member of the stage. A member that is not named here needs a rebuild.
+func (s stageEdit) ofMember(member string) Change {
 	switch member {
 	case "results", "max_state_bytes", "max_disk_bytes":
-		return true
-	case "emit": // the emit interval may change, but not whether the query emits changes
-		return old.Rows.IsTable() == next.Rows.IsTable() && !addsPairsToOrdered(old, next)
+		return kept(fromNowOn)
+	case "on_error":
+		if s.after.Spec.OnError != nil {
+			return needsRebuild("changes where rows are written")
+		}
+		return kept(fromNowOn)
+	case "emit":
+		if s.before.Rows.IsTable() != s.after.Rows.IsTable() || addsPairsToOrdered(s.before, s.after) {
+			return needsRebuild("changes when rows are written")
+		}
+		return kept(fromNowOn)
 	case "having":
-		// A query that emits changes also stores the rows that passed "having", so that it can withdraw them.
-		return !old.Rows.IsTable()
-	}
-	if old.Rows.OverTables() || next.Rows.OverTables() || !slices.EqualFunc(old.Sources, next.Sources, sameConversion) {
-		return false
-	}
-	switch member {
+		if s.before.Rows.IsTable() {
+			return needsRebuild("changes which rows have to be withdrawn")
+		}
+		return kept(fromNowOn)
 	case "filter":
-		return sameColumns(old, next)
+		return s.ofStreamStep()
 	case "select":
-		return sameColumns(old, next) && (old.Ranking == nil || !old.Ranking.PerWindow) && !hasSchema
+		return s.ofSelect()
 	case "top":
-		// A top-N over a stream stores its rows with their ranks and never ranks them again, so its order and
-		// partitioning must not change.
-		return old.Ranking != nil && next.Ranking != nil && !old.Ranking.PerWindow &&
-			old.Ranking.Plain && next.Ranking.Plain &&
-			(!old.Rows.RanksStream() || sameRanking(old.Ranking, next.Ranking))
+		return s.ofTop()
+	case "sql":
+		return s.ofStatement()
 	}
-	return false
+	return needsRebuild("changes what the state means")
 }
 
-// sameColumns reports whether both stages store the same columns.
-func sameColumns(old, next *Stage) bool { return slices.Equal(old.Stored, next.Stored) }
+// ofStream judges an edit that is possible only over streams. Over tables, each result follows from stored rows, and
+// has to be withdrawn as it was written.
+func (s stageEdit) ofStream() Change {
+	switch {
+	case s.before.Rows.OverTables() || s.after.Rows.OverTables():
+		return needsRebuild("changes a computation over tables")
+	case !slices.EqualFunc(s.before.Sources, s.after.Sources, sameConversion):
+		return needsRebuild("changes how values are read")
+	}
+	return kept(fromNowOn)
+}
+
+// ofStreamStep judges the edit of a stateless step, which may need other columns of the stored rows.
+func (s stageEdit) ofStreamStep() Change {
+	c := s.ofStream()
+	if c.State == Kept && !slices.Equal(s.before.Stored, s.after.Stored) {
+		return needsRebuild(changesStored)
+	}
+	return c
+}
+
+// ofSourceFilter judges the edit of the filter of a source. The planner may have moved that filter to another stage.
+func (s stageEdit) ofSourceFilter() Change {
+	if s.old.keepsFilteredRows() || s.next.keepsFilteredRows() {
+		return needsRebuild(changesStored)
+	}
+	return s.ofStreamStep()
+}
+
+// keepsFilteredRows reports whether the records that have passed the filter of a stream may stay in the state as the
+// rows of a table.
+func (p *Plan) keepsFilteredRows() bool {
+	return slices.ContainsFunc(p.Sources, func(s *sourcebind.Source) bool { return s.Static }) ||
+		slices.ContainsFunc(p.Stages, func(s *Stage) bool { return s.Rows.Facts().Timed })
+}
+
+func (s stageEdit) ofSelect() Change {
+	switch {
+	case s.before.Ranking != nil && s.before.Ranking.PerWindow:
+		return needsRebuild(changesStored)
+	case s.after.Final && s.next.hasSchema():
+		return needsRebuild("changes the schema of the sink")
+	}
+	c := s.ofStreamStep()
+	c.Reshapes = true
+	return c
+}
+
+// ofTop judges the edit of "top". A top-N over a stream stores its rows with their ranks and never ranks them again, so
+// its order and partitioning must not change.
+func (s stageEdit) ofTop() Change {
+	old, next := s.before.Ranking, s.after.Ranking
+	if old == nil || next == nil || old.PerWindow || !old.Plain || !next.Plain ||
+		s.before.Rows.RanksStream() && !sameRanking(old, next) {
+		return needsRebuild("changes how the stored rows are ranked")
+	}
+	return s.ofStream()
+}
 
 // hasSchema reports whether the schema of a sink may be derived from the output rows.
 func (p *Plan) hasSchema() bool {

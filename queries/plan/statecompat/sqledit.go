@@ -69,26 +69,31 @@ func (p *Plan) sameSteps(other *Plan, ignoredIDs ...string) bool {
 	return reflect.DeepEqual(nodes(p), nodes(other))
 }
 
-// continuesStatement reports whether a query can keep its state when its SQL text is edited. The rules are the same as
-// for a JSON spec: a query over a stream may change its WHERE clause and its select list. HAVING may change too, unless
-// the query emits withdrawals.
-func (p *Plan) continuesStatement(old *Plan) bool {
-	if p.Query.Statement == nil || old.Query.Statement == nil {
-		return false
+// ofStatement judges the edit of a SQL text. A query over a stream may change its WHERE clause, its select list and
+// HAVING where a JSON spec may change "filter", "select" and "having".
+func (s stageEdit) ofStatement() Change {
+	old, next, other := s.old, s.next, needsRebuild("changes what the state means")
+	if next.Query.Statement == nil || old.Query.Statement == nil {
+		return other
 	}
-	if p.sameStatement(old) {
-		return true
+	if next.sameStatement(old) {
+		return kept("computes the same rows")
 	}
-	before, after := old.last(), p.last()
-	except := []string{"filter"}
-	for _, member := range []string{"select", "having"} {
-		if keepsState(member, before, after, p.hasSchema()) {
-			except = append(except, member)
+	if !next.Query.IsOneStage() || !old.Query.IsOneStage() || s.before.Ranking != nil || s.before.HasJoin ||
+		s.before.Rows.Changes != s.after.Rows.Changes || !old.readsSameTables(next) {
+		return other
+	}
+	c, editable := s.ofMember("filter"), []string{"filter"}
+	for _, step := range []string{"select", "having"} {
+		if s.ofMember(step).State == Kept {
+			editable = append(editable, step)
 		}
 	}
-	return p.Query.IsOneStage() && old.Query.IsOneStage() && before.Ranking == nil && !before.HasJoin &&
-		before.Rows.Changes == after.Rows.Changes && keepsState("filter", before, after, false) &&
-		old.readsSameTables(p) && p.sameSteps(old, except...)
+	if !next.sameSteps(old, editable...) {
+		return other
+	}
+	c.Reshapes = !next.sameSteps(old, "filter", "having")
+	return c
 }
 
 // SameComputation reports whether a query gives the same results and stores the same state after its tables were

@@ -65,6 +65,9 @@ type Version struct {
 	StateNumbers []int `json:"state_numbers,omitempty"`
 	// Columns is the result of Plan.Order for the spec after an edit.
 	Columns []string `json:"columns,omitempty"`
+	// FirstDelays is the result of Plan.Delays for the spec that the version was created with. It is set by the first
+	// edit that changes a delay.
+	FirstDelays []spec.Delay `json:"first_delays,omitempty"`
 	// Formats pins the formats and schemas that the version was created with, see Plan.Pins.
 	Formats []string `json:"formats,omitempty"`
 	// Zones pins the rules that its time zones had then, see Plan.Zones.
@@ -104,6 +107,7 @@ func (v *Version) Semantics() plan.Semantics {
 func (v Version) WithSpecOf(other *Version) Version {
 	v.Spec, v.StateNumbers, v.Columns, v.Zones = other.Spec, other.StateNumbers, other.Columns, other.Zones
 	v.Reads, v.Tables, v.SQL = other.Reads, other.Tables, other.SQL
+	v.FirstDelays = other.FirstDelays
 	return v
 }
 

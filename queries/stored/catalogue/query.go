@@ -198,6 +198,7 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 	if len(problems) > 0 {
 		return nil, problems.Fault()
 	}
+	p.FirstDelays = q.FirstDelays
 	p.ConsiderReaders(func() int { return c.readerDigits(context.WithoutCancel(ctx), q.Name) })
 	p.ConsiderLabels(q.LabelsSeen, func(topic string, streams bool) []codecs.Path {
 		return c.upstreamPaths(context.WithoutCancel(ctx), q, topic, streams)

@@ -3,6 +3,7 @@ package checkpoint
 import (
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/spec"
 )
 
 // SourceProgress is how far a topic has been read.
@@ -13,6 +14,8 @@ type SourceProgress struct {
 	Began int `json:"began_with,omitempty"`
 	// LogTime tells the status that the partitions follow the log time. It is absent if no row can wait for them.
 	LogTime bool `json:"log_time,omitempty"`
+	// Delay is the one from which the watermarks of the partitions follow. It is absent until an edit has changed one.
+	Delay *spec.Delay `json:"delay,omitempty"`
 }
 
 // PartitionProgress is how far a source partition has been read.

@@ -1,0 +1,59 @@
+package statecompat
+
+import "slices"
+
+// Change is what the edit of one field of a spec means for a running query.
+type Change struct {
+	At     string  `json:"at"` // a JSON pointer to the field
+	State  Verdict `json:"state"`
+	Effect string  `json:"effect"` // completes a sentence whose subject is the change
+
+	// Member points to the member of the query or stage that contains At.
+	Member string `json:"-"`
+	// NeedsFeature means that a node without feature.Edits could not continue the query after the change.
+	NeedsFeature bool `json:"-"`
+	// Reshapes means that the same state may give rows with other fields or values.
+	Reshapes bool `json:"-"`
+
+	harmless bool // it cannot be the reason why an operator stores other rows
+}
+
+// Verdict says whether a query keeps its state.
+type Verdict string
+
+// The verdicts.
+const (
+	Kept         Verdict = "kept"
+	NeedsRebuild Verdict = "needs_rebuild"
+)
+
+func kept(effect string) Change { return Change{State: Kept, Effect: effect} }
+
+func needsRebuild(effect string) Change { return Change{State: NeedsRebuild, Effect: effect} }
+
+// Changes are the changes of one edit, in the order of the stages.
+type Changes []Change
+
+// Obstacles returns pointers to the members that keep the query from keeping its state, or nil if there are none.
+func (list Changes) Obstacles() []string {
+	return list.members(func(c Change) bool { return c.State == NeedsRebuild })
+}
+
+// NeedingFeature returns pointers to the members that have a change with NeedsFeature.
+func (list Changes) NeedingFeature() []string {
+	return list.members(func(c Change) bool { return c.NeedsFeature })
+}
+
+// Reshapes reports whether any of the changes does.
+func (list Changes) Reshapes() bool {
+	return slices.ContainsFunc(list, func(c Change) bool { return c.Reshapes })
+}
+
+func (list Changes) members(has func(Change) bool) (pointers []string) {
+	for _, c := range list {
+		if has(c) && !slices.Contains(pointers, c.Member) {
+			pointers = append(pointers, c.Member)
+		}
+	}
+	return pointers
+}
