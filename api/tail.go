@@ -21,12 +21,14 @@ import (
 
 // A followed partition as NDJSON, one JSON value a line:
 //
-//	{"meta":{"topic":"t","partition":0,"next_offset":7}}
+//	{"meta":{"topic":"t","topic_id":"3","partition":0,"next_offset":7}}
 //	{"offset":7,"partition":0,"value":"…","key":"…"}   any number of messages
 //	{"heartbeat":{"next_offset":8}}
 //	{"ok":false,"error":…}                             last line after an error
 //
 // While the node is stale, "meta" and "heartbeat" have the field "stale". A heartbeat follows each change of that.
+//
+// A topic that is deleted and created again gets another "topic_id". A client that resumes can send it as a parameter.
 //
 // With server-sent events, a message is the data of an unnamed event whose id is its offset.
 //
@@ -73,6 +75,9 @@ func (h *consumeHandler) tail(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := checkTopicID(req, t); err != nil {
+		return err
+	}
 	partition, err := h.node.PathPartition(req, t)
 	if err != nil {
 		return err
@@ -101,11 +106,32 @@ func (h *consumeHandler) tailTopic(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := checkTopicID(req, t); err != nil {
+		return err
+	}
 	offsets, err := resumedOffsets(req, t)
 	if err != nil {
 		return err
 	}
 	return h.stream(req, &tail{topic: t, whole: true}, partitions, offsets)
+}
+
+// checkTopicID returns an error if the request resumes the stream of another topic with the same name.
+func checkTopicID(req *transport.Request, t bus.Topic) error {
+	text, given := req.Params.Get("topic_id")
+	if !given {
+		return nil
+	}
+	id, err := strconv.ParseUint(text, 10, 64)
+	switch {
+	case err != nil:
+		return httperror.InvalidParameter("topic_id", `has to be the "topic_id" of a stream's "meta", not %q`,
+			httperror.Clip(text))
+	case id != t.ID:
+		return fault.New(fault.Conflict, "topic_recreated",
+			"Topic %q was deleted and created again, so the offsets of the stream no longer apply", t.Name)
+	}
+	return nil
 }
 
 // resumedOffsets returns the next offset in each partition of a topic, nil if the request has none. Partitions that
@@ -191,6 +217,7 @@ func (c *cursor) gone(first log.Offset) *fault.Error {
 // read from the log when it is ready for them.
 func (f *tail) run() {
 	meta := codecs.AppendJSONString([]byte(`{"topic":`), f.topic.Name)
+	meta = append(strconv.AppendUint(append(meta, `,"topic_id":"`...), f.topic.ID, 10), '"')
 	if f.whole {
 		f.setID() // a browser that reconnects before its first record must not begin at the new end
 	} else {

@@ -23,7 +23,7 @@ func TestTailNDJSON(t *testing.T) {
 		t.Errorf("Content-Type is %q", got)
 	}
 	next := func() string { return line(t, lines) }
-	wantLines(t, next, `{"meta":{"topic":"t","partition":0,"next_offset":1}}`, `{"heartbeat":{"next_offset":1}}`)
+	wantLines(t, next, `{"meta":{"topic":"t","topic_id":"1","partition":0,"next_offset":1}}`, `{"heartbeat":{"next_offset":1}}`)
 	s.want(200, "", "POST", "/broker/topics/t/produce?partition=0&key=k", "line\nline")
 	s.want(200, "", "POST", "/broker/topics/t/produce?partition=1", "elsewhere")
 	skip := func() string {
@@ -35,7 +35,7 @@ func TestTailNDJSON(t *testing.T) {
 	}
 	wantLines(t, skip, `{"offset":1,"partition":0,"value":"line\nline","key":"k"}`)
 	_, again := s.open("/broker/stream/t/0?offset=0&encoding=b64")
-	wantLines(t, func() string { return line(t, again) }, `{"meta":{"topic":"t","partition":0,"next_offset":0}}`,
+	wantLines(t, func() string { return line(t, again) }, `{"meta":{"topic":"t","topic_id":"1","partition":0,"next_offset":0}}`,
 		`{"offset":0,"partition":0,"value_b64":"YmVmb3Jl"}`, `{"offset":1,"partition":0,"value_b64":"bGluZQpsaW5l","key_b64":"aw=="}`)
 	s.cancel()
 	if last := skip(); !strings.Contains(last, `"error":"shutting_down"`) {
@@ -49,7 +49,7 @@ func TestTailSSE(t *testing.T) {
 	s.want(200, "", "POST", "/broker/topics/t/produce-ndjson?partition=0", "a\nb\nc\n")
 	_, lines := s.open("/broker/stream/t/0?offset=0", "Accept: text/event-stream", "Last-Event-ID: 0")
 	next := func() string { return line(t, lines) }
-	wantLines(t, next, "event: meta", `data: {"topic":"t","partition":0,"next_offset":1}`, "",
+	wantLines(t, next, "event: meta", `data: {"topic":"t","topic_id":"1","partition":0,"next_offset":1}`, "",
 		"id: 1", `data: {"offset":1,"partition":0,"value":"b"}`, "", "id: 2", `data: {"offset":2,"partition":0,"value":"c"}`, "")
 	s.want(200, `{"ok":true,"deleted_count":2,"freed_bytes":0}`, "POST", "/broker/delete-before", `{"topic":"t","partition":0,"before_offset":2}`)
 	m := s.wantError(410, "offset_out_of_range", "GET", "/broker/stream/t/0", "", "Last-Event-ID: 0")
@@ -85,7 +85,7 @@ func TestTailOfDeletedTopic(t *testing.T) {
 	t.Parallel()
 	s := withTopic(t, func(c *Config) { c.Limits.Heartbeat = 10 * time.Millisecond })
 	_, lines := s.open("/broker/stream/t/0")
-	wantLines(t, func() string { return line(t, lines) }, `{"meta":{"topic":"t","partition":0,"next_offset":0}}`)
+	wantLines(t, func() string { return line(t, lines) }, `{"meta":{"topic":"t","topic_id":"1","partition":0,"next_offset":0}}`)
 	s.node.set(func(h *hooks) { h.topicIDs++ }) // as if it was deleted and created between two reads
 	s.want(200, "", "POST", "/broker/topics/t/produce?partition=0", "another")
 	for last := ""; !strings.Contains(last, `"error":"unknown_topic"`); {

@@ -21,14 +21,14 @@ func TestTailTopic(t *testing.T) {
 	s.want(200, "", "POST", "/broker/topics/t/produce-ndjson?partition=1", "deleted\nkept")
 	s.want(200, "", "POST", "/broker/delete-before", `{"topic":"t","partition":1,"before_offset":1}`)
 	next := follow("")
-	wantLines(t, next, `{"meta":{"topic":"t","next_offsets":[0,2,0,0]}}`)
+	wantLines(t, next, `{"meta":{"topic":"t","topic_id":"1","next_offsets":[0,2,0,0]}}`)
 	s.want(200, "", "POST", "/broker/topics/t/produce?partition=3", "live")
 	wantLines(t, next, live)
 	s.want(200, "", "PATCH", "/broker/topics/t", `{"partitions":5}`)
 	s.want(200, "", "POST", "/broker/topics/t/produce?partition=4", "added")
 	wantLines(t, next, added)
-	wantLines(t, follow("?from=0"), `{"meta":{"topic":"t","next_offsets":[0,1,0,0,0]}}`, kept, live, added)
-	wantLines(t, follow("?from=0&offsets=0,2,0,1"), `{"meta":{"topic":"t","next_offsets":[0,2,0,1,0]}}`, added)
+	wantLines(t, follow("?from=0"), `{"meta":{"topic":"t","topic_id":"1","next_offsets":[0,1,0,0,0]}}`, kept, live, added)
+	wantLines(t, follow("?from=0&offsets=0,2,0,1"), `{"meta":{"topic":"t","topic_id":"1","next_offsets":[0,2,0,1,0]}}`, added)
 	if m := s.wantError(410, "offset_out_of_range", "GET", "/broker/stream/t?offsets=0,0", ""); m["partition"] != 1.0 {
 		t.Errorf("got %v", m)
 	}

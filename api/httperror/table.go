@@ -164,6 +164,8 @@ func Table() []Entry {
 		{"topic_exists", "409",
 			"The topic already exists, with a different number of partitions.",
 			"Use it as it is, or delete it first."},
+		{"topic_recreated", "409", "The topic was deleted and created again since you began to follow it.",
+			"Follow it again with `from=0`, and without `topic_id`."},
 		{"unauthorized", "401", "There is no valid token.",
 			"Send `Authorization: Bearer TOKEN`; after a redirect, curl needs `--location-trusted`."},
 		{"unbounded_state", "422", "The state of the query would grow without limit.",
