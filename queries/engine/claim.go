@@ -87,6 +87,7 @@ func (c *claimer) try(ctx context.Context) error {
 	if next.Sources, err = c.topicWatch.WithNewPartitions(); err != nil {
 		return err
 	}
+	c.warnOfNewPartitions(&next)
 	if c.skips {
 		if err := skipDeleted(&next, c.flow.plan, c.flow.topics); err != nil {
 			return err
@@ -110,6 +111,22 @@ func (c *claimer) try(ctx context.Context) error {
 	next.Generation++
 	next.Owner, next.CatchUp = c.store.Owner, c.catchUp.Saved()
 	return c.store.Commit(ctx, next, bus.Txn{})
+}
+
+// warnOfNewPartitions adds a warning for each partition that is new in next, and has lost records already.
+func (c *claimer) warnOfNewPartitions(next *checkpoint.Checkpoint) {
+	for i, source := range next.Sources {
+		name := c.flow.plan.Sources[i].Topic
+		if topic, _ := c.flow.topics.Topic(name); topic.Mirrored { // its partitions need not begin at offset 0
+			continue
+		}
+		for number := len(c.store.Saved.Sources[i].Partitions); number < len(source.Partitions); number++ {
+			p, err := c.flow.topics.Partition(name, int32(number))
+			if err == nil && p.Deleted(0) > 0 { // the job reports the error when it reads the partition
+				next.Warnings = withWarning(next.Warnings, checkpoint.MissedWarning(p.Deleted(0), name, number, 0))
+			}
+		}
+	}
 }
 
 // currentScope returns which inputs would follow cuts if the job began now. A run that stores nothing follows none: it
@@ -173,8 +190,7 @@ func skipDeleted(c *checkpoint.Checkpoint, of *plan.Plan, topics bus.Topics) err
 			}
 			skipDeletedSince(c.Deferred, i, number, list[number].Offset, p.First)
 			if lost := p.Deleted(list[number].Offset); lost > 0 {
-				c.Warnings = withWarning(c.Warnings, fmt.Sprintf("%d records of topic %q, partition %d, from offset %d on, were "+
-					"deleted before the query read them", lost, topic, number, list[number].Offset))
+				c.Warnings = withWarning(c.Warnings, checkpoint.MissedWarning(lost, topic, number, list[number].Offset))
 				list[number].Offset = p.First
 			}
 		}

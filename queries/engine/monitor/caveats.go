@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/internal/howto"
 	"leat/internal/usertext"
 	"leat/queries/stored/checkpoint"
 )
@@ -23,10 +24,7 @@ func LeftOut(query Subject, rows *checkpoint.RowCounts) (list []Caveat) {
 	if rows.DeadLettered+rows.FailedPanes+rows.Late+rows.LateWindows == 0 { // each lookup in a view gets here
 		return nil
 	}
-	name := fmt.Sprintf("query %q", query.Name)
-	if query.IsSQL {
-		name = fmt.Sprintf("view %q", query.Name)
-	}
+	name := labelOf(query)
 	add := func(count int64, what, advice string) {
 		if count > 0 {
 			message := fmt.Sprintf("%s %s (%s since it began); %s", name, what, usertext.Thousands(count), advice)
@@ -38,6 +36,20 @@ func LeftOut(query Subject, rows *checkpoint.RowCounts) (list []Caveat) {
 	add(rows.Late, "has left out late rows", showLate(query)+" shows them, and "+await)
 	add(rows.LateWindows, "has left out late rows from some of their windows", await)
 	return list
+}
+
+// MissedRecords returns the Caveat about a query that has continued without deleted records.
+func MissedRecords(query Subject) Caveat {
+	const what = "has missed records that were deleted before it read them"
+	message := fmt.Sprintf("%s %s; %s says which", labelOf(query), what, howto.ShowQuery.For(query.Name))
+	return Caveat{query.Name, message, what}
+}
+
+func labelOf(query Subject) string {
+	if query.IsSQL {
+		return fmt.Sprintf("view %q", query.Name)
+	}
+	return fmt.Sprintf("query %q", query.Name)
 }
 
 // Messages returns the messages of some caveats.

@@ -10,7 +10,7 @@ import (
 	"leat/queries/stored/checkpoint"
 )
 
-// startTimeout is how long AwaitBegin waits.
+// startTimeout is how long a call waits for the first checkpoint of a query.
 const startTimeout = 3 * time.Second
 
 // AwaitBegin waits until a query with "start": "latest" has stored its start offsets, so that the query reads every
@@ -31,6 +31,18 @@ func (s *Service) AwaitBegin(ctx context.Context, name string) spec.Warnings {
 		}
 	}
 	return nil
+}
+
+// awaitStartOffsets gives a query that is about to be paused up to startTimeout to store its start offsets. Without
+// them it would choose its start when it is resumed, and not notice the records that have been deleted in between.
+func (s *Service) awaitStartOffsets(ctx context.Context, name string) {
+	q, err := s.catalogue.Find(name)
+	if err != nil || q.Paused || s.runsNoJobs || s.statuses.HasFailed(q) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	s.awaitCheckpoint(ctx, q) // otherwise the status has a warning
 }
 
 func startsAtLatest(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest }

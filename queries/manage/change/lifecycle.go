@@ -22,6 +22,7 @@ import (
 //
 // Errors have a fault.Kind: NotFound "unknown_query", or an error from writing the catalogue.
 func (s *Service) Pause(ctx context.Context, name string) error {
+	s.awaitStartOffsets(ctx, name)
 	paused, err := s.setPaused(ctx, "pause", name, true)
 	if err != nil {
 		return err

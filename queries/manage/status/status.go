@@ -246,6 +246,9 @@ func (sr *Reader) Listed(ctx context.Context, q *catalogue.Query) Status {
 	return s
 }
 
+const pausedBeforeStart = "the query was paused before it started, so it chooses its start when it is resumed, and " +
+	"will not notice records that are deleted until then"
+
 // StatusOf returns the status of q, which is one version of a query. PartitionStatus.LagMs and Status.Stale are set
 // only if withAges is true, because computing them requires reading records.
 func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
@@ -296,6 +299,8 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 	}
 	if version > 0 {
 		sr.progress.addCheckpoint(&s, q, &saved, withAges)
+	} else if q.Paused && q.Role == catalogue.Current {
+		s.Warnings = append(s.Warnings, pausedBeforeStart)
 	}
 	if err := sr.addWaits(&s, q, r, &saved); err != nil {
 		return s, err

@@ -41,6 +41,9 @@ func (r *Reader) ownCaveats(q *catalogue.Query, seen *checkpoint.Checkpoint) (li
 	}
 	if seen != nil {
 		list = monitor.LeftOut(monitor.SubjectOf(q), &seen.Rows)
+		if seen.HasMissedRecords() {
+			list = append(list, monitor.MissedRecords(monitor.SubjectOf(q)))
+		}
 	}
 	if text := r.config.Catalogue.PlannerWarning(q); text != "" {
 		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "has to be rebuilt"})

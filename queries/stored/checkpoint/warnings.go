@@ -1,9 +1,11 @@
 package checkpoint
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
+	"leat/log"
 	"leat/queries/spec"
 )
 
@@ -14,6 +16,20 @@ const (
 	// NoDiskState is the middle of the warning for a max_disk_bytes that guards nothing.
 	NoDiskState = " has no effect, because all state of this query stays in memory: "
 )
+
+// missedRecords ends the warning about records that a query has continued without.
+const missedRecords = " were deleted before the query read them"
+
+// MissedWarning returns the warning about records of a partition that a query continues without.
+func MissedWarning(records int64, topic string, partition int, from log.Offset) string {
+	return fmt.Sprintf("%d records of topic %q, partition %d, from offset %d on,"+missedRecords,
+		records, topic, partition, from)
+}
+
+// HasMissedRecords reports whether the query has continued without records that were deleted before it read them.
+func (c *Checkpoint) HasMissedRecords() bool {
+	return slices.ContainsFunc(c.Warnings, func(w string) bool { return strings.HasSuffix(w, missedRecords) })
+}
 
 // IsLimitWarning reports whether a warning is about the limits of the state.
 func IsLimitWarning(warning string) bool {
