@@ -313,9 +313,12 @@ func (f *fakeQueries) Results(name string, offset log.Offset, limit int) (result
 		out.Rows = append(out.Rows, q.rows[offset:min(int(offset)+limit, len(q.rows))]...)
 		out.Next += log.Offset(len(out.Rows))
 	}
+	out.PastEnd = max(0, int64(offset)-int64(len(q.rows)))
 	out.Complete = q.complete && int(out.Next) >= len(q.rows)
 	return out, nil
 }
+
+func (f *fakeQueries) CatchUp(context.Context, string) error { return nil }
 
 func (f *fakeQueries) WaitResults(name string, after log.Offset) (<-chan struct{}, error) {
 	f.mu.Lock()

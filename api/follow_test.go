@@ -217,7 +217,7 @@ func TestRows(t *testing.T) {
 	s.want(200, `{"ok":true,"rows":[{"n":1}],"next_offset":2,"complete":false}`, "GET", "/queries/q/results?offset=1&limit=1", "")
 	s.queries.change("q", func(q *fakeQuery) { q.complete = true })
 	s.want(200, `{"ok":true,"rows":[{"n":2}],"next_offset":3,"complete":true}`, "GET", "/queries/q/results?offset=2", "")
-	s.want(200, `{"ok":true,"rows":[],"next_offset":9,"complete":true}`, "GET", "/queries/q/results?offset=9", "")
+	s.want(200, `{"ok":true,"rows":[],"next_offset":3,"complete":true}`, "GET", "/queries/q/results?offset=3", "")
 	s.wantError(409, "query_exists", "POST", "/queries", `{"name":"q","source":{"topic":"other"}}`)
 	m := s.wantError(400, "invalid_query", "POST", "/queries/validate", `{}`)
 	if m["pointer"] != "/name" || len(m["problems"].([]any)) != 1 {

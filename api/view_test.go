@@ -100,8 +100,6 @@ func TestNamespaces(t *testing.T) {
 	}
 }
 
-func (*fakeQueries) Outage(string) *monitor.Stale { return nil }
-
 func (f *fakeQueries) Stale(name string) *monitor.Stale {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -319,7 +319,8 @@ type Rows struct {
 	NoRows   *Wait    // why there are no results at the offset; nil if Rows has some
 	Changes  bool     // see Query.Changes
 	Warnings []string // which rows the results lack, because they were late or had errors
-	Stale    *Stale   // nil unless the node may lack newer rows
+	Stale    *Stale   // nil unless newer rows may be missing
+	PastEnd  int64    // how far the offset is beyond the end of the log, as after a restart of the query
 }
 
 // Rows returns rows from one of the query's logs, beginning at an offset: at most limit, or all existing rows if limit
@@ -344,6 +345,7 @@ func (q Queries) rows(ctx context.Context, path string, query url.Values, offset
 			Next     int64 `json:"next_offset"`
 			Complete *bool
 			Skipped  int64
+			PastEnd  int64 `json:"past_end"`
 			NoRows   *Wait `json:"no_rows"`
 			Changes  bool
 			Stale    *Stale
@@ -356,7 +358,7 @@ func (q Queries) rows(ctx context.Context, path string, query url.Values, offset
 		all.Next, all.Complete, all.Skipped = page.Next, page.Complete, all.Skipped+page.Skipped
 		all.Changes, all.Warnings, all.Stale = page.Changes, page.Warnings, page.Stale
 		if len(all.Rows) == 0 {
-			all.NoRows = page.NoRows
+			all.NoRows, all.PastEnd = page.NoRows, page.PastEnd
 		}
 		if len(page.Rows) == 0 {
 			break
@@ -372,6 +374,7 @@ type OpenRows struct {
 	Truncated bool              `json:"truncated"`          // there are more
 	Watermark *int64            `json:"watermark"`          // nil before the first event time
 	Warnings  []string          `json:"warnings,omitempty"` // see Rows
+	Stale     *Stale            `json:"stale,omitempty"`    // see Rows
 }
 
 // Open returns at most limit rows of the windows that have not closed yet. 0 means as many as one answer can have.
@@ -397,6 +400,8 @@ type Follower struct {
 	ended   bool
 	noRows  *func(Wait)   // may be nil; a pointer, so that Follower is comparable
 	warn    *func(string) // likewise
+	onStale *func(*Stale) // likewise
+	reason  string        // of the last Stale that was reported; "" = fresh
 }
 
 // OnNoRows sets a function that Next calls when no row has come for a few seconds, and again when the reason changes.
@@ -404,6 +409,10 @@ func (f *Follower) OnNoRows(explain func(Wait)) { f.noRows = &explain }
 
 // OnWarning sets a function that Next calls when the query first leaves out a kind of row, once for each connection.
 func (f *Follower) OnWarning(warn func(text string)) { f.warn = &warn }
+
+// OnStale sets a function that Next calls when the results become stale or the reason changes, and with nil when they
+// are fresh again. Outages go to Options.OnStale instead.
+func (f *Follower) OnStale(report func(*Stale)) { f.onStale = &report }
 
 // Follow follows the results of a query from an offset on, until the query is complete or limit rows were returned; 0
 // means no limit.
@@ -448,6 +457,7 @@ func (f *Follower) Next() (Row, error) {
 		if err := f.next(&line); err != nil {
 			return f.report(Row{}), err
 		}
+		f.noteStale(f.stream.stale)
 		switch {
 		case line.Meta != nil:
 			if f.run != "" && line.Meta.Run != f.run {
@@ -476,6 +486,18 @@ func (f *Follower) Next() (Row, error) {
 		}
 	}
 	return f.report(Row{}), io.EOF
+}
+
+// noteStale calls the function of OnStale if the state of the results has changed.
+func (f *Follower) noteStale(s *Stale) {
+	reason := ""
+	if s != nil {
+		reason = s.Reason
+	}
+	if reason != f.reason && !s.IsOutage() && f.onStale != nil && *f.onStale != nil {
+		f.reason = reason
+		(*f.onStale)(s)
+	}
 }
 
 // tell passes warnings to the function of OnWarning.

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Stale says that a result is out of date, how old it is, and why. Either a query does not follow the database of its
-// source, or the node cannot serve a shard.
+// Stale says that a result is out of date, how old it is, and why. Either a query does not follow its inputs,
+// or the node cannot serve a shard.
 type Stale struct {
 	// AsOfMs is the time up to which the result has all changes, in epoch milliseconds by the clocks of the nodes.
 	AsOfMs int64 `json:"as_of_ms"`

@@ -34,7 +34,8 @@ import (
 // The field "warnings" reports each kind of row that the query has left out, once. It is in "meta", in "complete",
 // or in an extra heartbeat. Like every heartbeat, that is only sent when the client has all rows so far.
 //
-// While the node is stale, "meta" and "heartbeat" have the field "stale". A heartbeat follows each change of that.
+// While the result is stale, "meta" and "heartbeat" have the field "stale". A heartbeat follows each change of that.
+// While the offset is beyond the end of the results, they have the field "past_end".
 //
 // As server-sent events: the meta line is the data of the event "meta", a row is
 // the data of an unnamed event whose id is its offset, the others are the data of
@@ -56,6 +57,7 @@ type resultStream struct {
 	meter     memory.Meter
 	rows      results.Rows    // to be written next
 	began     string          // Rows.Run of the first rows
+	pastEnd   int64           // how far the offset is beyond the end of the results
 	sent      bool            // a row has been sent
 	reason    string          // of the last "no_rows" that was sent after the last row
 	warnings  func() []string // returns each warning once
@@ -77,28 +79,29 @@ func (h *Handler) follow(req *transport.Request) error {
 	}
 	p.offset = log.Offset(offset)
 	f := &resultStream{queries: h.queries, audience: h.audience(req), page: p, warnings: h.newWarnings(req, p.query)}
-	var ended bool
-	if f.began, ended, err = h.probe(req, p); err != nil {
+	ended, err := h.probe(req, f)
+	if err != nil {
 		return err
 	}
 	if again && (p.limit == 0 || ended) {
 		return req.SendStatus(http.StatusNoContent) // only then does a browser stop connecting again
 	}
 	req.SetHeader(runHeader, f.began)
-	f.freshness = h.node.NewFreshness(req, func() *monitor.Stale { return h.queries.Status.Outage(p.query) })
+	f.freshness = h.newFreshness(req, p.query)
 	return req.Stream(access.Query, h.covers(p.query), func(s *transport.Stream) {
 		f.Stream, f.meter, s.Status = s, s.Meter(), f.freshness
 		f.run()
 	})
 }
 
-// probe returns the run of the rows, and whether the query is complete without a row at the offset. It keeps no rows,
-// because a stream can reserve memory only after its handler has returned.
-func (h *Handler) probe(req *transport.Request, p page) (run string, ended bool, err error) {
+// probe sets f.began and f.pastEnd, and reports whether the query is complete without a row at the offset. It keeps no
+// rows, because a stream can reserve memory only after its handler has returned.
+func (h *Handler) probe(req *transport.Request, f *resultStream) (ended bool, err error) {
 	meter := req.AnswerMeter(1)
 	defer meter.Release()
-	rows, err := h.queries.Logs.Rows(p.query, output.Results, p.offset, min(p.limit, 1), meter)
-	return rows.Run, rows.Complete && len(rows.Rows) == 0, err
+	rows, err := h.readPage(req, page{f.page.query, f.page.offset, min(f.page.limit, 1)}, output.Results, meter)
+	f.began, f.pastEnd = rows.Run, rows.PastEnd
+	return rows.Complete && len(rows.Rows) == 0, err
 }
 
 // read reads the next rows. It returns false if the stream has ended with an error.
@@ -107,6 +110,7 @@ func (f *resultStream) read() bool {
 	f.rows = results.Rows{}
 	f.meter.Release() // readers that wait for memory get their turn
 	f.rows, err = f.queries.Logs.Rows(f.page.query, output.Results, f.page.offset, min(f.page.limit, followPage), f.meter)
+	f.pastEnd = min(f.pastEnd, f.rows.PastEnd) // only the first value has been confirmed
 	if err == nil && f.rows.Run != f.began {
 		f.ForgetID() // after the restart, another row has this ID
 		err = fault.New(fault.Conflict, "query_restarted", "query %q was restarted: its rows begin at offset 0 again",
@@ -121,7 +125,7 @@ func (f *resultStream) read() bool {
 // run writes the stream. It ends when the client disconnects or reads nothing for the write timeout.
 func (f *resultStream) run() {
 	meta := fmt.Appendf(nil, `{"query":%q,"next_offset":%d,"run":%q`, f.page.query, f.page.offset, f.began)
-	f.Event("meta", append(appendWarnings(f.freshness.Append(meta), f.warnings()), '}'))
+	f.Event("meta", append(appendWarnings(f.appendStatus(meta), f.warnings()), '}'))
 	for f.read() {
 		f.appendRows()
 		switch {
@@ -136,7 +140,7 @@ func (f *resultStream) run() {
 			f.Fail(f.rows.Stopped)
 			return
 		case len(f.rows.Rows) == 0:
-			if warnings := f.warnings(); warnings != nil {
+			if warnings := f.warnings(); warnings != nil || f.freshness.Changed() {
 				f.Event("heartbeat", append(appendWarnings(f.heartbeat(), warnings), '}'))
 			}
 		}
@@ -172,7 +176,15 @@ func (f *resultStream) heartbeat() []byte {
 	if f.rows.Watermark != nil {
 		watermark = strconv.FormatInt(*f.rows.Watermark, 10)
 	}
-	return f.freshness.Append(fmt.Appendf(nil, `{"next_offset":%d,"watermark":%s`, f.page.offset, watermark))
+	return f.appendStatus(fmt.Appendf(nil, `{"next_offset":%d,"watermark":%s`, f.page.offset, watermark))
+}
+
+// appendStatus appends the fields "past_end" and "stale" to an open object, if they apply.
+func (f *resultStream) appendStatus(dst []byte) []byte {
+	if f.pastEnd > 0 {
+		dst = fmt.Appendf(dst, `,"past_end":%d`, f.pastEnd)
+	}
+	return f.freshness.Append(dst)
 }
 
 // explainTime limits the time that a heartbeat waits for its explanation.
@@ -182,7 +194,12 @@ const explainTime = time.Second
 func (f *resultStream) appendNoRows(beat []byte) []byte {
 	ctx, cancel := context.WithTimeout(context.Background(), explainTime) // a stream outlives its request's context
 	defer cancel()
-	why := f.audience.Wait(f.queries.Status.WhyNoRows(ctx, f.page.query))
+	var why *monitor.Wait
+	if f.pastEnd > 0 {
+		why = new(monitor.PastEndWait(f.page.offset, f.pastEnd))
+	} else {
+		why = f.audience.Wait(f.queries.Status.WhyNoRows(ctx, f.page.query))
+	}
 	if why == nil || why.Reason == f.reason {
 		return beat
 	}

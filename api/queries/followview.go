@@ -11,7 +11,6 @@ import (
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/queries/engine/monitor"
 	"leat/queries/results/view"
 )
 
@@ -76,11 +75,9 @@ func (h *Handler) followView(req *transport.Request, r viewRequest) error {
 	if req.Method() == http.MethodHead {
 		subscription.Close()
 	}
-	base, explains := req.UntilShutdown(), h.mayExplain(req, r.query)
-	grants := req.Grants
-	stale := func() *monitor.Stale { return h.staleFor(r.query, grants, func() bool { return explains }) }
+	base := req.UntilShutdown()
 	stream := &viewStream{
-		subscription: subscription, pending: true, freshness: h.node.NewFreshness(req, stale),
+		subscription: subscription, pending: true, freshness: h.newFreshness(req, r.query),
 		warnings: h.newWarnings(req, r.query),
 	}
 	return req.Stream(ViewScopes, h.coversWith(r.query, ViewScopes), func(s *transport.Stream) {

@@ -6,6 +6,7 @@ import (
 
 	"leat/api/node"
 	"leat/api/transport"
+	"leat/queries/engine/monitor"
 	"leat/queries/manage/preview"
 )
 
@@ -16,6 +17,7 @@ type OpenRows struct {
 	Truncated bool              `json:"truncated"`          // there are more rows
 	Watermark *int64            `json:"watermark"`          // null before the first event time
 	Warnings  []string          `json:"warnings,omitempty"` // as in Rows
+	Stale     *monitor.Stale    `json:"stale,omitempty"`    // as in Rows
 }
 
 // Open answers GET /queries/{name}/open.
@@ -28,11 +30,12 @@ func (h *Handler) Open(req *transport.Request) (a OpenRows, err error) {
 	if err != nil {
 		return a, err
 	}
+	stale := node.MarkStale(req, h.stale(req, name))
 	open, err := runTask(h.tasks, req, func(ctx context.Context) (preview.OpenRows, error) {
 		return h.queries.Previews.OpenWindows(ctx, name, limit)
 	})
 	return OpenRows{
 		Rows: transport.NotNil(open.Rows), Truncated: open.Truncated, Watermark: open.Watermark,
-		Warnings: h.warnings(req, name),
+		Warnings: h.warnings(req, name), Stale: stale,
 	}, err
 }

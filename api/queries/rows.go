@@ -1,13 +1,16 @@
 package queries
 
 import (
+	"context"
 	"encoding/json"
 	"math"
 	"net/http"
+	"time"
 
 	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/transport"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/queries/engine/monitor"
 	"leat/queries/output"
@@ -61,7 +64,9 @@ func (h *Handler) Results(req *transport.Request) error {
 	a.Complete, a.Changes = &rows.Complete, rows.Changes
 	name, _ := queryName(req) // h.rows has checked it
 	a.Warnings = h.warnings(req, name)
-	if len(a.Rows) == 0 {
+	if a.PastEnd > 0 {
+		a.NoRows = new(monitor.PastEndWait(rows.Next, a.PastEnd))
+	} else if len(a.Rows) == 0 {
 		a.NoRows = h.audience(req).Wait(h.queries.Status.WhyNoRows(req.Deadline(), name))
 	}
 	req.SetHeader(runHeader, rows.Run)
@@ -76,13 +81,15 @@ type Rows struct {
 	Skipped  int64             `json:"skipped,omitempty"`  // rows before the first one that have been deleted
 	Complete *bool             `json:"complete,omitempty"` // results only: a bounded run has ended
 	Changes  bool              `json:"changes,omitempty"`  // results only: rows may replace or withdraw earlier ones
+	// PastEnd is how far the offset is beyond the end of the log: the number of future rows that the reader would skip.
+	PastEnd int64 `json:"past_end,omitempty"`
 	// Truncated is true if the page has fewer rows than the limit, although more follow at next_offset.
 	Truncated bool `json:"truncated,omitempty"`
 	// Warnings say which rows the results lack, because they were late or had errors.
 	Warnings []string `json:"warnings,omitempty"`
 	// NoRows says why a page of results is empty, and what helps.
 	NoRows *monitor.Wait `json:"no_rows,omitempty"`
-	// Stale is present if newer rows may be missing, because the node cannot serve a shard.
+	// Stale is present if newer rows may be missing: the query does not keep up, or the node cannot serve a shard.
 	Stale *monitor.Stale `json:"stale,omitempty"`
 }
 
@@ -107,9 +114,28 @@ func (h *Handler) rows(req *transport.Request, of output.Log) (a Rows, rows resu
 	if err != nil {
 		return a, rows, err
 	}
-	stale := node.MarkStale(req, h.queries.Status.Outage(p.query))
-	rows, err = h.queries.Logs.Rows(p.query, of, p.offset, p.limit, req.AnswerMeter(pageCopies))
+	stale := node.MarkStale(req, h.stale(req, p.query))
+	rows, err = h.readPage(req, p, of, req.AnswerMeter(pageCopies))
 	a = Rows{Rows: transport.NotNil(rows.Rows), Next: rows.Next, Skipped: rows.Skipped, Stale: stale}
-	a.Truncated = rows.Truncated
+	a.Truncated, a.PastEnd = rows.Truncated, rows.PastEnd
 	return a, rows, err
+}
+
+// confirmTime limits the time that a read waits to learn whether its offset is past the end.
+const confirmTime = time.Second
+
+// readPage reads a page. Its PastEnd is set only if the leader confirms it, because the client may have its offset
+// from a node that is ahead of this one.
+func (h *Handler) readPage(req *transport.Request, p page, of output.Log, meter memory.Meter) (results.Rows, error) {
+	rows, err := h.queries.Logs.Rows(p.query, of, p.offset, p.limit, meter)
+	if err != nil || rows.PastEnd == 0 {
+		return rows, err
+	}
+	ctx, cancel := context.WithTimeout(req.Deadline(), confirmTime)
+	defer cancel()
+	if h.queries.Logs.CatchUp(ctx, p.query) != nil { // the field "stale" reports a lasting outage
+		rows.PastEnd = 0
+		return rows, nil
+	}
+	return h.queries.Logs.Rows(p.query, of, p.offset, p.limit, meter)
 }

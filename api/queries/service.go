@@ -86,8 +86,6 @@ type Statuses interface {
 	WhyNoRows(ctx context.Context, name string) *monitor.Wait
 	// Stale says how old the result is, and why; nil if it is fresh. It is cheap enough for every read of a view.
 	Stale(name string) *monitor.Stale
-	// Outage is like Stale, but its only causes are shards that this node cannot serve.
-	Outage(name string) *monitor.Stale
 }
 
 // Logs reads the results, late rows and dead letters of queries, see fetch.Fetcher.
@@ -95,6 +93,8 @@ type Logs interface {
 	// Rows returns at most limit results, late rows or dead letters from offset on, and none if offset is at or past the
 	// end. It returns fewer if the rows are large, or if meter has no memory to spare.
 	Rows(name string, of output.Log, offset log.Offset, limit int, meter memory.Meter) (results.Rows, error)
+	// CatchUp returns when this node has all rows of a query that were committed before the call.
+	CatchUp(ctx context.Context, name string) error
 	// WaitResults returns a channel that is closed once there is a row with an offset of at least after, or the query
 	// has ended permanently.
 	WaitResults(name string, after log.Offset) (<-chan struct{}, error)

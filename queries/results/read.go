@@ -27,6 +27,8 @@ type Rows struct {
 	Next    log.Offset // offset for the next call
 	// Skipped counts the requested rows before From that have been trimmed.
 	Skipped int64
+	// PastEnd is how far the requested offset is beyond the end of the log on this node.
+	PastEnd int64
 	// Truncated is true if there are fewer rows than were requested, although more follow at Next.
 	Truncated bool
 	// Complete is true if the query has ended and there are no rows after Next.

@@ -260,7 +260,8 @@ func TestAgesOfResults(t *testing.T) {
 			s.wantFresh("slow")
 			s.becomes(source.Paused, "")
 			time.Sleep(time.Minute)
-			s.wantFresh("ended", "plain")
+			s.wantFresh("ended")
+			s.wantStale("plain", "query_paused", 0, "paused") // and not because of the source
 			s.wantStale("slow", "source_paused", 2*time.Minute, "paused")
 		},
 		"a deleted source": func(s *staleScene) {

@@ -103,7 +103,8 @@ func troublesOf(q *client.Query, subject string) (found []Finding) {
 			warn(message, advice)
 		}
 	}
-	if s := q.Stale; s != nil && !s.IsOutage() { // the checks of the cluster report outages
+	// A failure has its finding above, and the checks of the cluster report outages.
+	if s := q.Stale; s != nil && !s.IsOutage() && (q.State != "failed" || s.Reason != "query_failed") {
 		warn(fmt.Sprintf("its result is stale, %v old: %s", s.Age(), s.Message), s.Advice)
 	}
 	for _, w := range q.Waiting {

@@ -21,6 +21,7 @@ func TestDoctorOfQueries(t *testing.T) {
 			1, statusWarn, `query "q": its result is stale, 1m1s old: no login`, "allow it"},
 		{waits, 1, statusWarn, `query "q": it is down`, "start it"},
 		{`{"name":"q","state":"failed","error":"too much state"}`, 1, statusWarn, "too much state", "leat query resume q"},
+		{`{"name":"q","state":"failed","error":"full","stale":{"reason":"query_failed"}}`, 1, statusWarn, "failed: full", ""},
 		{`{"name":"q","sinks":[{"log":"results","kv":"n","skipped":1200}]}`, 1, statusWarn, "kv n has skipped 1,200", "query show q"},
 		{`{"name":"q","rebuild":` + waits + "}", 1, statusWarn, `the rebuild of query "q": it is down`, "start it"},
 		{`{"name":"q","state":"running","state_warning":"nearly full"}`, 1, statusWarn, "nearly full", "query top q"},

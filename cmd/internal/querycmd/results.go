@@ -76,9 +76,13 @@ func (r rowRange) print(ctx context.Context, s *cli.Session, queries client.Quer
 		NoRows   *client.Wait      `json:"no_rows,omitempty"`
 		Changes  bool              `json:"changes,omitempty"`
 		Warnings []string          `json:"warnings,omitempty"`
+		PastEnd  int64             `json:"past_end,omitempty"`
+		Stale    *client.Stale     `json:"stale,omitempty"`
 	}{
-		true, page.Rows, page.Next, page.Complete, page.Skipped, page.NoRows, page.Changes, page.Warnings,
+		true, page.Rows, page.Next, page.Complete, page.Skipped, page.NoRows, page.Changes, page.Warnings, page.PastEnd,
+		page.Stale,
 	}, func(w io.Writer) error {
+		defer warnIfStale(s, page.Stale)
 		defer s.Warn(page.Warnings...)
 		noteSkipped(s, page.Skipped)
 		if page.NoRows != nil {
@@ -137,6 +141,7 @@ func (r rowRange) noteRebuild(s *cli.Session, status *client.Query) {
 func (r rowRange) printOpen(ctx context.Context, s *cli.Session, queries client.Queries, query string) error {
 	open, err := queries.Open(ctx, query, r.limit)
 	return s.PrintResponse(open.JSON(), err, func(w io.Writer) error {
+		defer warnIfStale(s, open.Stale)
 		defer s.Warn(open.Warnings...)
 		if len(open.Rows) == 0 {
 			fmt.Fprintln(s.Err, "leat: no open window has a row")
@@ -303,6 +308,12 @@ func (r rowRange) follow(ctx context.Context, s *cli.Session, queries client.Que
 		}
 	})
 	rows.OnWarning(func(text string) { s.Warn(text) })
+	rows.OnStale(func(stale *client.Stale) {
+		if stale == nil {
+			fmt.Fprintln(s.Err, "leat: the result is fresh again")
+		}
+		warnIfStale(s, stale)
+	})
 	var outage cli.Outage
 	printer := &rowPrinter{w: s.Out}
 	for {

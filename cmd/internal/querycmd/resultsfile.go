@@ -46,6 +46,7 @@ func (r rowRange) writeTo(ctx context.Context, s *cli.Session, queries client.Qu
 		return err
 	}
 	first.noteRebuild(s, &status)
+	warnIfStale(s, status.Stale)
 	if status.Changes {
 		s.Warn(fmt.Sprintf("the rows of the query change, so the file has every change: of the rows with the same _key, "+
 			`the one with the greatest _offset counts, unless its _op is "delete"; `+

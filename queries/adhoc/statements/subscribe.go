@@ -55,7 +55,7 @@ func (e *execution) subscribe(ctx context.Context, statement *sql.Select, q boun
 	e.trees.Release() // the protocol counts what remains of them
 	e.notify(q.Warnings...)
 	var told monitor.Told
-	changes, err := e.follow(ctx, table, q.Subscription.Offset, &told)
+	changes, wasStale, err := e.follow(ctx, table, q.Subscription.Offset, &told)
 	if err != nil {
 		return 0, err
 	}
@@ -75,8 +75,7 @@ func (e *execution) subscribe(ctx context.Context, statement *sql.Select, q boun
 		}
 		return err
 	}
-	// follow has reported any cause but an outage.
-	for wasStale := e.queries.Status.Stale(table.Name) != nil && e.queries.Status.Outage(table.Name) == nil; err == nil; {
+	for err == nil {
 		s.outageChanged = e.queries.Status.OutageChanged()
 		stale := e.queries.Status.Stale(table.Name)
 		if stale != nil && !wasStale {
@@ -125,22 +124,24 @@ func (e *execution) confirmQuiet(ctx context.Context, table *sqltable.Definition
 	return err
 }
 
-// follow waits for a view and subscribes to it. It adds the caveats that it has passed on to told.
+// follow waits for a view and subscribes to it. It adds the caveats that it has passed on to told. saidStale is
+// true if it has sent the notice that the view is stale.
 func (e *execution) follow(
 	ctx context.Context, table *sqltable.Definition, offset string, told *monitor.Told,
-) (*view.Subscription, error) {
+) (changes *view.Subscription, saidStale bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	var notices snapshot.Notices
 	tables := []snapshot.Table{{Definition: table}}
 	if _, err := e.queries.Snapshots.Await(ctx, tables, snapshot.Patience{Most: e.patience()}, &notices); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	e.notify(notices...)
 	told.News(slices.DeleteFunc(e.queries.Snapshots.Caveats(table.Name), func(c monitor.Caveat) bool {
 		return !slices.Contains(notices, c.Message)
 	}))
-	return e.queries.Views.FollowView(ctx, table.Name, view.Order{}, offset)
+	changes, err = e.queries.Views.FollowView(ctx, table.Name, view.Order{}, offset)
+	return changes, notices.CallStale(table.Name), err
 }
 
 // round passes on the changes up to the next moment at which the rows are consistent, and waits for more.

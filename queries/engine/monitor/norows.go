@@ -8,6 +8,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/howto"
+	"leat/log"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
@@ -31,7 +32,15 @@ const (
 	noRowsEmit      = "emit"         // "emit" keeps the rows of groups back
 	noRowsDue       = "now"          // rows wait for now() to pass
 	noRowsCaughtUp  = "caught_up"    // all rows have been written
+	noRowsPastEnd   = "past_end"     // the reader's offset is beyond the end of the results
 )
+
+// PastEndWait describes an offset that is beyond the end of the results by some rows.
+func PastEndWait(offset log.Offset, rows int64) Wait {
+	return Wait{noRowsPastEnd,
+		fmt.Sprintf("offset %d is past the end of the results, which is at offset %d", offset, int64(offset)-rows),
+		"if the query was restarted or created again, its rows begin at offset 0: read them from there"}
+}
 
 // Progress is what NoRows needs to know about a query that is running or has completed. Its functions read logs or
 // ask about other queries, so NoRows calls them only if its answer depends on them.

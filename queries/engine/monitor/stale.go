@@ -23,7 +23,10 @@ type Stale struct {
 	Wait
 	// Query names the query at which the cause is, if that is another one that this query reads.
 	Query string `json:"query,omitempty"`
-	// Stalled is true if one of the causes keeps the query from applying the changes that its inputs have.
+	// External is true if the query depends on a source, or on a transaction that has long been open.
+	External bool `json:"-"`
+	// Stalled is true if External is, and one of the causes keeps the query from applying the changes that its inputs
+	// have.
 	Stalled bool `json:"-"`
 }
 
@@ -75,6 +78,9 @@ func (w Wait) Stalls() bool {
 	return w.Reason != "" && !ofSource && !w.Delays()
 }
 
+// IsStop reports whether a cause of a stale result is a query that is paused or has failed.
+func (w Wait) IsStop() bool { return w.Reason == stalePaused || w.Reason == staleFailed }
+
 // Delays reports whether a cause of a stale result lets the query run, although it may take long to reach some changes.
 func (w Wait) Delays() bool { return w.Reason == staleBehind || w.Reason == staleTransaction }
 
@@ -85,8 +91,11 @@ func (s Stale) WithoutDetails() *Stale {
 		return &s
 	}
 	s.Query, s.Message = "", "the result is currently not following its database"
-	if s.Reason == staleTransaction {
+	switch {
+	case s.Reason == staleTransaction:
 		s.Message = "an open transaction holds back the newest records"
+	case strings.HasPrefix(s.Reason, "query_"):
+		s.Message = "the result is currently not following its inputs"
 	}
 	s.Advice = "the status of the query shows the cause and what to do; reading it needs a token with the scope query"
 	return &s

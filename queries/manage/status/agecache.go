@@ -29,11 +29,21 @@ type ageCache struct {
 type ageCacheEntry struct {
 	computing iolock.Mutex
 	last      atomic.Pointer[computedAge] // nil until an age has been computed
+	backlog   atomic.Pointer[backlog]     // nil until it has been measured
+}
+
+func (c *ageCache) entry(name string) *ageCacheEntry {
+	entry, ok := c.byName.Load(name)
+	if !ok {
+		entry, _ = c.byName.LoadOrStore(name, &ageCacheEntry{})
+	}
+	return entry.(*ageCacheEntry)
 }
 
 type computedAge struct {
 	staleness
 	revision uint64 // revision of the query's catalogue entry when the age was computed
+	upstream uint64 // likewise of the upstream query that causes the staleness; 0 if there is none
 	expires  time.Time
 }
 
@@ -54,14 +64,10 @@ func (sr *Reader) Stale(name string) *monitor.Stale {
 // StaleOf is like Stale, but ignores unavailable shards. It is for SQL statements, which check the availability of
 // their shards themselves.
 func (sr *Reader) StaleOf(q *catalogue.Query) *monitor.Stale {
-	entry, ok := sr.ages.byName.Load(q.Name)
-	if !ok {
-		entry, _ = sr.ages.byName.LoadOrStore(q.Name, &ageCacheEntry{})
-	}
-	v, now := entry.(*ageCacheEntry), sr.node.Clock.Now()
+	v, now := sr.ages.entry(q.Name), sr.node.Clock.Now()
 	last := v.last.Load()
 	switch {
-	case last == nil || last.revision != q.Revision:
+	case last == nil || last.revision != q.Revision || last.upstream != sr.revisionOf(last.query):
 		v.computing.Lock()
 	case now.Before(last.expires):
 		return last.stale(now)
@@ -74,7 +80,8 @@ func (sr *Reader) StaleOf(q *catalogue.Query) *monitor.Stale {
 	if newer := v.last.Load(); newer != last && newer.revision == q.Revision {
 		return newer.stale(now)
 	}
-	next, ttl := &computedAge{staleness: *sr.newAgeCalculator().of(q), revision: q.Revision}, freshAgeTTL
+	next, ttl := &computedAge{staleness: *sr.computeAge(q, last), revision: q.Revision}, freshAgeTTL
+	next.upstream = sr.revisionOf(next.query)
 	if next.cause.Reason != "" {
 		ttl = staleAgeTTL
 	}
@@ -84,6 +91,31 @@ func (sr *Reader) StaleOf(q *catalogue.Query) *monitor.Stale {
 	next.expires = done.Add(max(ttl, 10*done.Sub(now)))
 	v.last.Store(next)
 	return next.stale(done)
+}
+
+// revisionOf returns the revision of a query's catalogue entry, or 0 if name is empty or unknown.
+func (sr *Reader) revisionOf(name string) uint64 {
+	if name == "" {
+		return 0
+	}
+	q, err := sr.catalogue.Find(name)
+	if err != nil {
+		return 0
+	}
+	return q.Revision
+}
+
+// computeAge returns the staleness of q. Its age is exact only if the result is stale. last is the previous result, or
+// nil.
+func (sr *Reader) computeAge(q *catalogue.Query, last *computedAge) *staleness {
+	if last != nil && last.cause.Reason == "" {
+		g := sr.newAgeCalculator()
+		g.estimates = true
+		if a := g.of(q); a.cause.Reason == "" {
+			return a
+		}
+	}
+	return sr.newAgeCalculator().of(q)
 }
 
 // PruneAges drops the cached ages of all queries that are not in list. list has to be sorted by name.

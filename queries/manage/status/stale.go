@@ -17,7 +17,6 @@ import (
 	"leat/queries/plan/tablechange"
 	"leat/queries/source"
 	"leat/queries/source/store"
-	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
 	"leat/queries/stored/storedfailure"
@@ -33,14 +32,15 @@ import (
 //   - An input with changes that the query has not applied is as old as the first such change.
 //   - A topic with a long-running open transaction is as old as that transaction.
 //
-// A query has an age only if it reads, directly or indirectly, a topic of a source or a topic with a long-running open
-// transaction.
+// The exception is a failure: the node that runs the query reports it even before it has been stored.
 
 // staleness describes how far the result of one query lags behind its inputs, and why.
 type staleness struct {
-	tracked bool  // true if the lag of the result is measured; if false, the other fields are zero
-	first   bool  // true if the query has no result yet
-	asOfMs  int64 // the time up to which the result reflects all changes
+	// external is true if the query reads, directly or indirectly, a topic of a source or a topic with a long-running
+	// open transaction.
+	external bool
+	first    bool  // true if the query is on its way to its first result
+	asOfMs   int64 // the time up to which the result reflects all changes
 	// cause is why the result is stale, or zero if the result is fresh.
 	cause monitor.Wait
 	query string // the name of the upstream query that causes the staleness, if any
@@ -72,7 +72,8 @@ func (st *staleness) stale(now time.Time) *monitor.Stale {
 		return nil
 	}
 	s := &monitor.Stale{
-		AsOfMs: st.asOfMs, AgeMs: max(0, now.UnixMilli()-st.asOfMs), Wait: st.cause, Query: st.query, Stalled: st.stalled,
+		AsOfMs: st.asOfMs, AgeMs: max(0, now.UnixMilli()-st.asOfMs), Wait: st.cause, Query: st.query,
+		External: st.external, Stalled: st.external && st.stalled,
 	}
 	if st.query != "" {
 		s.Message = `query "` + st.query + `", which it reads, is stale: ` + s.Message
@@ -86,6 +87,9 @@ type ageCalculator struct {
 	now     time.Time
 	queries map[string]*staleness // the ages computed so far, by ID of the query version
 	sources map[string]*source.Progress
+	// estimates allows the calculator to assume that a query which has just kept up with its topics still does. It then
+	// finds the same stale results, but may understate their ages.
+	estimates bool
 }
 
 func (sr *Reader) newAgeCalculator() *ageCalculator {
@@ -95,68 +99,123 @@ func (sr *Reader) newAgeCalculator() *ageCalculator {
 	}
 }
 
-// mayFollowSource reports whether q may depend on a source: it reads either a source's topic or an upstream query.
-func (sr *Reader) mayFollowSource(q *catalogue.Query) bool {
-	return sr.config.SourceProgress != nil && q.Parsed != nil && (len(q.Reads)+len(q.Tables) > 0 ||
-		slices.ContainsFunc(q.Parsed.Topics(), func(s *spec.Source) bool {
-			topic, _ := sr.topics.Topic(s.Topic)
-			return topic.Source() != ""
-		}))
-}
-
 // of returns the staleness of the result of a query.
 func (g *ageCalculator) of(q *catalogue.Query) *staleness {
 	if a := g.queries[q.ID]; a != nil {
 		return a
 	}
-	a := &staleness{}
+	a := &staleness{asOfMs: g.now.UnixMilli()}
 	g.queries[q.ID] = a
-	held := blockingTxnOf(g.topics, q)
-	if !held.isOld(g.now) && !g.mayFollowSource(q) {
-		return a
+	stored, err := g.config.Checkpoints.Load(g.docs, q.Shard, q.ID)
+	switch {
+	case err != nil: // reads of the view and status requests report it themselves
+	case stored == nil:
+		g.addUnstarted(a, q)
+	case stored.Completed:
+	case q.Unreadable != nil:
+		a.asOfMs = min(a.asOfMs, lastProgressMs(q, &stored.Checkpoint))
+		a.addCause(g.stopCause(q, &stored.Checkpoint), "")
+	default:
+		g.addStarted(a, q, &stored.Checkpoint)
 	}
-	saved, version, err := checkpoint.Load(g.docs, q.Shard, q.ID)
-	// An error can be dropped here, because reads of the view and status requests report it themselves.
-	if err != nil || version == 0 || saved.Completed {
-		return a
+	return a
+}
+
+// addUnstarted computes the staleness of a query without a checkpoint. It has no result that could be old, so it is
+// stale only if something keeps it from starting.
+func (g *ageCalculator) addUnstarted(a *staleness, q *catalogue.Query) {
+	var none checkpoint.Checkpoint
+	a.addCause(g.stopCause(q, &none), "")
+	report, _ := monitor.Published(g.docs, q.Shard, q.ID, &none) // safe to ignore: Reader.StatusOf reports this error
+	if report.Error != "" {
+		a.addCause(report.BehindCause(q.Name), "")
 	}
-	a.asOfMs = g.now.UnixMilli()
-	a.first = saved.AwaitsFirstCut()
-	unappliedMs, sources := a.asOfMs, plan.SourcesOf(q.Parsed)
+	g.addStoppedWriters(a, q, map[string]bool{})
+	if a.cause.Reason != "" {
+		a.asOfMs = min(a.asOfMs, q.CreatedMs)
+	}
+}
+
+// addStoppedWriters adds a cause for each upstream query of q that is paused or has failed. It skips those in visited.
+func (g *ageCalculator) addStoppedWriters(a *staleness, q *catalogue.Query, visited map[string]bool) {
+	for i := range q.Reads {
+		writer, err := g.catalogue.Find(q.Reads[i].Name)
+		if err != nil || visited[writer.Name] {
+			continue
+		}
+		visited[writer.Name] = true
+		saved, _, err := checkpoint.Load(g.docs, writer.Shard, writer.ID)
+		if err == nil && !saved.Completed { // the status of the writer reports the error
+			a.addCause(g.stopCause(writer, &saved), writer.Name)
+			g.addStoppedWriters(a, writer, visited)
+		}
+	}
+}
+
+// addStarted computes the staleness of a query that has a checkpoint and has not completed.
+func (g *ageCalculator) addStarted(a *staleness, q *catalogue.Query, saved *checkpoint.Checkpoint) {
+	unappliedMs, sources := g.now.UnixMilli(), plan.SourcesOf(q.Parsed)
+	var plain []input
 	for i := range min(len(sources), len(saved.Sources)) {
-		in := input{Source: &sources[i], query: q, saved: &saved, read: &saved.Sources[i]}
+		in := input{Source: &sources[i], query: q, saved: saved, read: &saved.Sources[i]}
+		if g.isPlain(&in) {
+			plain = append(plain, in)
+			continue
+		}
 		ms, err := g.addInput(a, &in)
-		if err != nil && (a.tracked || saved.FollowsSource()) {
-			a.tracked, a.asOfMs = true, min(a.asOfMs, saved.MeasuredMs)
+		if err != nil && (a.external || saved.FollowsSource()) {
+			a.external, a.asOfMs = true, min(a.asOfMs, saved.MeasuredMs)
 			a.addCause(monitor.UnreadableCause(err), "")
 		} else if ms != 0 {
 			unappliedMs = min(unappliedMs, ms)
 		}
 	}
-	if held.isOld(g.now) {
-		a.tracked, a.asOfMs = true, min(a.asOfMs, held.StartedMs)
+	if held := blockingTxnOf(g.topics, q); held.isOld(g.now) {
+		a.external, a.asOfMs = true, min(a.asOfMs, held.StartedMs)
 		a.addCause(monitor.TransactionCause(held.topic, held.Hold), "")
 	}
-	if !a.tracked {
-		*a = staleness{}
-		return a
-	}
+	unappliedMs = min(unappliedMs, g.addPlain(a, q, plain))
 	a.asOfMs = min(a.asOfMs, unappliedMs)
-	a.addCause(g.ownCause(q, &saved, g.now.Sub(time.UnixMilli(unappliedMs))), "")
-	return a
+	cause := g.stopCause(q, saved)
+	a.first = saved.AwaitsFirstCut() && !cause.IsStop() && !a.cause.IsStop()
+	if !cause.IsStop() {
+		cause = g.delayCause(q, saved, a.external, g.now.Sub(time.UnixMilli(unappliedMs)))
+	}
+	a.addCause(cause, "")
 }
 
-// ownCause returns the reason why q is not applying the changes that are already in its inputs, for example that q is
-// paused. It returns the zero Wait if q keeps up. The lag is the age of the first unapplied change.
-func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, lag time.Duration) monitor.Wait {
+// lastProgressMs returns when the query last committed an epoch, or else when it was created.
+func lastProgressMs(q *catalogue.Query, saved *checkpoint.Checkpoint) int64 {
+	return cmp.Or(saved.MeasuredMs, q.CreatedMs)
+}
+
+// stopCause says that q is paused or has failed. Otherwise it returns the zero Wait.
+func (g *ageCalculator) stopCause(q *catalogue.Query, saved *checkpoint.Checkpoint) monitor.Wait {
+	if q.Unreadable != nil {
+		return monitor.FailedCause(monitor.SubjectOf(q), q.Unreadable.Error())
+	}
 	if q.Paused {
 		return monitor.PausedCause(q.Name)
 	}
 	if f, _ := storedfailure.Load(g.docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
 		return monitor.FailedCause(monitor.SubjectOf(q), f.Error)
 	}
+	if r := g.config.Runner.Find(q.ID); r != nil && r.Query().Resumes == q.Resumes {
+		if state, err := r.State(); state == runner.StateFailed && err != nil {
+			return monitor.FailedCause(monitor.SubjectOf(q), err.Error())
+		}
+	}
+	return monitor.Wait{}
+}
+
+// delayCause returns the reason why q, which is running, is not applying the changes that are already in its inputs. It
+// returns the zero Wait if q keeps up. The lag is the age of the first unapplied change.
+func (g *ageCalculator) delayCause(
+	q *catalogue.Query, saved *checkpoint.Checkpoint, external bool, lag time.Duration,
+) monitor.Wait {
 	report, _ := monitor.Published(g.docs, q.Shard, q.ID, saved) // safe to ignore: Reader.StatusOf reports this error
-	if report.Held && len(report.Waits) > 0 {
+	// Only the tables of a source can change their columns.
+	if external && report.Held && len(report.Waits) > 0 {
 		return report.HeldCause()
 	}
 	if lag < monitor.StaleAfter+time.Duration(q.Parsed.ChangesEveryMs)*time.Millisecond {
@@ -193,12 +252,12 @@ func (in *input) applied() log.Offset {
 	return p.Offset
 }
 
-// addInput adds the staleness of one input, and its cause, to the query's total. It returns the time of the input's
-// first unapplied change, or 0 if there is none.
+// addInput adds the staleness of an input that a source or a query writes, and its cause, to the query's total. It
+// returns the time of the input's first unapplied change, or 0 if there is none.
 func (g *ageCalculator) addInput(total *staleness, in *input) (unappliedMs int64, err error) {
 	topic, exists := g.topics.Topic(in.Topic)
-	if topic.Mirrored && topic.ID == in.read.TopicID && !in.UntilEnd {
-		total.tracked = true
+	if topic.Mirrored && topic.ID == in.read.TopicID {
+		total.external = true
 		return g.addMirror(total, in, topic)
 	}
 	if len(in.read.Partitions) != 1 || in.read.Partitions[0].Finished() {
@@ -208,18 +267,12 @@ func (g *ageCalculator) addInput(total *staleness, in *input) (unappliedMs int64
 		return g.addWriter(total, in)
 	}
 	if exists && topic.ID == in.read.TopicID {
-		if !topic.Owned {
-			return 0, nil
-		}
-		total.tracked = true
+		total.external = true
 		return g.addTable(total, in, topic)
-	}
-	if !slices.ContainsFunc(in.query.Tables, func(t spec.SourceTable) bool { return t.Topic == in.Topic }) {
-		return 0, nil
 	}
 	// The input topic has been deleted, and the query will fail. Either its source was deleted, or its table was
 	// removed from the source.
-	total.tracked, total.asOfMs = true, min(total.asOfMs, in.saved.MeasuredMs)
+	total.external, total.asOfMs = true, min(total.asOfMs, in.saved.MeasuredMs)
 	name := (&bus.Topic{Name: in.Topic, Owned: true}).Source()
 	p, err := g.source(name)
 	if err == nil {
@@ -330,10 +383,11 @@ func (g *ageCalculator) addWriter(total *staleness, in *input) (unappliedMs int6
 	}
 	if writer.ID != in.Writer.ID { // the input ended when the upstream query switched to a new version
 		entry, err := g.docs.Doc(bus.MetaShard, catalogue.EntryPrefix+writer.Name)
-		if err != nil || len(in.Writer.Sources) == 0 {
+		if err != nil {
 			return 0, err
 		}
-		total.tracked, total.asOfMs = true, min(total.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
+		total.external = total.external || len(in.Writer.Sources) > 0
+		total.asOfMs = min(total.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
 		if problem := storedfailure.Reason(g.docs, in.query.Rebuild); problem != "" {
 			total.addCause(failedRebuildCause(g.topics, g.docs, in.query, writer, problem), "")
 		} else if g.now.Sub(time.UnixMilli(total.asOfMs)) >= monitor.StaleAfter {
@@ -342,10 +396,10 @@ func (g *ageCalculator) addWriter(total *staleness, in *input) (unappliedMs int6
 		return 0, nil
 	}
 	upstream := g.of(writer)
-	if !upstream.tracked {
+	if in.UntilEnd && !upstream.external { // the rows that a bounded run will read exist already
 		return 0, nil
 	}
-	total.tracked, total.asOfMs = true, min(total.asOfMs, upstream.asOfMs)
+	total.external, total.asOfMs = total.external || upstream.external, min(total.asOfMs, upstream.asOfMs)
 	total.stalled = total.stalled || upstream.stalled
 	total.reportCause(upstream.cause, cmp.Or(upstream.query, writer.Name))
 	total.addCause(upstream.source, cmp.Or(upstream.query, writer.Name))

@@ -2,7 +2,9 @@ package snapshot
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"leat/internal/howto"
@@ -105,6 +107,11 @@ func (w *waiting) awaitTable(ctx context.Context, of *spec.Writer, began time.Ti
 		return err
 	}
 	stale := w.config.Jobs.StaleOf(q)
+	// A view over Leat's own topics gets the full wait, after which it may no longer be stale.
+	rechecks := stale != nil && !stale.External
+	if rechecks {
+		stale = nil
+	}
 	w.noticeStale(q.Name, stale)
 	if stale != nil && stale.Delays() && !w.patience.Writes {
 		w.until = began.Add(min(w.patience.Most, delayedPatience))
@@ -115,6 +122,11 @@ func (w *waiting) awaitTable(ctx context.Context, of *spec.Writer, began time.Ti
 		seen, err = w.awaitView(ctx, q)
 		w.futile = false
 	}
+	if rechecks {
+		if now := w.config.Jobs.StaleOf(q); now != nil && (now.IsStop() || w.gaveUp) {
+			w.noticeStale(q.Name, now)
+		}
+	}
 	for _, c := range w.caveatsOf(q, seen) {
 		w.notices.add("%s", c.Message)
 	}
@@ -124,8 +136,17 @@ func (w *waiting) awaitTable(ctx context.Context, of *spec.Writer, began time.Ti
 // noticeStale adds a notice that view is stale, unless stale is nil.
 func (w *waiting) noticeStale(view string, stale *monitor.Stale) {
 	if stale != nil {
-		w.notices.add("view %q is stale: %s; %s", view, stale.Message, stale.Advice)
+		w.notices.add(staleView+"%s; %s", view, stale.Message, stale.Advice)
 	}
+}
+
+// staleView is the format of the beginning of the notice about a stale view.
+const staleView = "view %q is stale: "
+
+// CallStale reports whether one of the notices says that a view is stale.
+func (n *Notices) CallStale(view string) bool {
+	prefix := fmt.Sprintf(staleView, view)
+	return slices.ContainsFunc(*n, func(text string) bool { return strings.HasPrefix(text, prefix) })
 }
 
 func (w *waiting) noticeSource(topic bus.Topic) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/log/bus"
 	"leat/tests/sim"
 )
 
@@ -22,13 +23,13 @@ func Results(query string) Log { return Log("/queries/" + query + "/results") }
 func Topic(name string) Log { return Log("/broker/consume/" + name + "/reader/0") }
 
 // read returns the rows that a node has from an offset on, or the first page of them. If the node says that it is
-// stale, it also returns an error.
+// stale because of an outage, it also returns an error.
 func (l Log) read(client *sim.Client, n *sim.Node, offset int64) (rows []string, next int64, err error) {
 	var page struct {
 		Rows     []json.RawMessage
 		Messages []struct{ Value string }
 		Next     int64 `json:"next_offset"`
-		Stale    *struct{ Message string }
+		Stale    *struct{ Reason, Message string }
 	}
 	err = client.CallAt(n, "GET", fmt.Sprintf("%s?offset=%d&limit=10000", l, offset), "").Decode(&page)
 	for _, row := range page.Rows {
@@ -37,7 +38,7 @@ func (l Log) read(client *sim.Client, n *sim.Node, offset int64) (rows []string,
 	for _, m := range page.Messages {
 		rows = append(rows, m.Value)
 	}
-	if page.Stale != nil {
+	if page.Stale != nil && slices.Contains(bus.Reasons(), bus.Reason(page.Stale.Reason)) {
 		err = fmt.Errorf("%s%s is stale: %s", n, l, page.Stale.Message)
 	}
 	return rows, max(offset, page.Next), err

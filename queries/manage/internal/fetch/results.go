@@ -20,7 +20,7 @@ import (
 
 // Config configures a Fetcher.
 type Config struct {
-	Topics    bus.TopicReader
+	Topics    bus.Topics
 	Docs      bus.Documents
 	Catalogue *catalogue.Catalogue
 	Runner    *runner.Runner
@@ -56,6 +56,9 @@ func (f *Fetcher) Rows(
 		return rows, err
 	}
 	rows.Run, rows.Changes = cmp.Or(q.Run, q.ID), s.Changes && of == output.Results
+	if len(rows.Rows) == 0 {
+		rows.PastEnd = f.pastEnd(parts.Last(), offset)
+	}
 	rows.LossyKeyText = q.Rules().LossyKeyText
 	for _, p := range s.Partitions {
 		if p.Holds {
@@ -71,6 +74,36 @@ func (f *Fetcher) Rows(
 		rows.Complete = last.Topic == of.Topic(q.ID) && (err != nil || rows.Next >= last.Base+p.Next)
 	}
 	return rows, nil
+}
+
+// pastEnd returns how far offset is beyond the end of the last part of a log, or 0 if that end is unknown.
+func (f *Fetcher) pastEnd(last results.Part, offset log.Offset) int64 {
+	end := last.Base
+	if _, exists := f.config.Topics.Topic(last.Topic); exists {
+		p, err := f.config.Topics.Partition(last.Topic, 0)
+		if err != nil { // the partition is not open yet
+			return 0
+		}
+		end += p.Next
+	}
+	return max(0, int64(offset-end))
+}
+
+// CatchUp returns when this node has all rows of a query that were committed before the call.
+func (f *Fetcher) CatchUp(ctx context.Context, name string) error {
+	if err := f.config.Topics.Barrier(ctx, bus.MetaShard); err != nil {
+		return err
+	}
+	q, err := f.config.Catalogue.Find(name)
+	if err != nil {
+		return err
+	}
+	for _, v := range q.WithEarlier() {
+		if err := f.config.Topics.Barrier(ctx, v.Shard); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // WaitResults returns a channel that is closed when the query may have a result at or beyond the given offset, or
