@@ -108,25 +108,27 @@ func TestQueriesFollowTheLeader(t *testing.T) {
 	})
 }
 
-// stallingDocs is a node whose reads of single documents block as soon as it learns that it leads a shard.
+// stallingDocs is a node whose reads of single documents block once it has learned that it leads a shard. It learns
+// that only when told is closed, so that each of its goroutines can first read the catalogue.
 type stallingDocs struct {
 	*fakebus.Bus
 	nodeLeadership
-	stalled *atomic.Bool
-	resume  chan struct{}
+	told, resume chan struct{}
 }
 
 func (d stallingDocs) Leads(shard uint64) bool {
 	leads := d.nodeLeadership.Leads(shard)
 	if leads {
-		d.stalled.Store(true)
+		<-d.told
 	}
 	return leads
 }
 
 func (d stallingDocs) Doc(shard uint64, key string) (bus.Doc, error) {
-	if d.stalled.Load() {
+	select {
+	case <-d.told:
 		<-d.resume
+	default:
 	}
 	return d.Bus.Doc(shard, key)
 }
@@ -140,12 +142,14 @@ func TestRunsStartWhileReadsStall(t *testing.T) {
 		one := on("one")
 		one.create(liveSpec)
 		one.stop()
-		docs := stallingDocs{b, nodeLeadership{s, "two"}, new(atomic.Bool), make(chan struct{})}
+		docs := stallingDocs{b, nodeLeadership{s, "two"}, make(chan struct{}), make(chan struct{})}
 		two := startManager(t, b, "two", func(c *manage.ManagerConfig) { c.Docs, c.Leaders = docs, docs })
 		defer two.stop()
 		defer close(docs.resume)
 		synctest.Wait()
 		s.move("two")
+		synctest.Wait()
+		close(docs.told)
 		synctest.Wait()
 		if n := two.Runner.Len(); n != 1 {
 			t.Errorf("the new leader has %d runs, want 1", n)
