@@ -30,6 +30,9 @@ type FormatSpec struct {
 	// Pin is an earlier result of Format.Pin. It selects the same format again, even if other schemas have been
 	// registered since. "" = the current format.
 	Pin string
+	// LaterPins are pins of further versions, oldest first. The format also reads the fields that those of its subject
+	// have added to the version of Pin. Other fields keep their names and types.
+	LaterPins []string
 	// SchemasOf limits the registered schemas to those of topics with one of these prefixes; nil = no limit.
 	SchemasOf []string
 	// WiderNumbers says that the reader accepts a number with a wider type than the schema has, so that is no misfit.

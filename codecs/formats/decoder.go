@@ -82,7 +82,7 @@ func (f *format) newDecoder(paths []codecs.Path) *decoder {
 	case f.reader == nil:
 		d.bare = &writer{decoder: d.withTypes(f.ignoringMarks(jsoncodec.New(d.paths)), false, "")}
 	default:
-		d.bare = d.newWriter(f.reader, f.text)
+		d.bare = d.newWriter(f.unframed(d.paths), f.text)
 	}
 	// An empty record is valid Protobuf, but where messages have frames it is a tombstone.
 	if f.translated && f.reader != nil && f.reader.proto != nil {

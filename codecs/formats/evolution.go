@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -44,7 +45,7 @@ func mayHaveAliases(s *registry.Schema) bool {
 // recordNames returns the names by which the query knows the records of an Avro schema.
 func (f *format) recordNames(s *schema) []string {
 	reader := f.target()
-	if reader == nil || reader.avro == nil || s.id != 0 && s.id == reader.id {
+	if reader == nil || reader.avro == nil || s.id != 0 && s.id == f.reader.id {
 		return s.avro.RecordNames()
 	}
 	return f.evolution(s).RecordNames(s.avro, reader.avro)
@@ -53,7 +54,7 @@ func (f *format) recordNames(s *schema) []string {
 // widestRow returns the type of the rows that the records of all versions of the subject are decoded to.
 func (f *format) widestRow() (*codecs.Type, error) {
 	versions, err := f.library.registry.Every(f.subject)
-	row := f.reader.row
+	row := cmp.Or(f.extended, f.reader).row
 	for _, v := range versions {
 		if v.Schema.ID == f.reader.id {
 			continue
@@ -61,13 +62,13 @@ func (f *format) widestRow() (*codecs.Type, error) {
 		switch s := f.library.cache.parse(v.Schema); {
 		case s.proto != nil && f.reader.message != nil:
 			if m, err := s.proto.With(f.expansion()).Message("." + f.reader.typeName()); err == nil {
-				row = (&widening{addsFields: true, everywhere: true}).of(row, m.Renamed(f.reader.message).Type())
+				row = (&widening{addsFields: true, everywhere: true}).of(row, f.withOwnNames(m, f.reader.message).Type())
 			}
 		case s.avro != nil && f.reader.avro != nil:
 			if i := slices.Index(f.recordNames(s), f.reader.typeName()); i >= 0 {
 				s = s.withBranch(i)
 			}
-			written := f.evolution(s).Renamed(s.avro, f.reader.avro).Type()
+			written := f.evolution(s).Renamed(s.avro, cmp.Or(f.extended, f.reader).avro).Type()
 			row = (&widening{hasDefaults: true, everywhere: true}).of(row, written)
 		}
 	}

@@ -68,7 +68,7 @@ func (m *messages) newWriter(t *protocodec.Message) *writer {
 		return &writer{refused: codecs.OtherMessage}
 	}
 	if version != nil {
-		t = t.Renamed(version)
+		t = d.format.withOwnNames(t, version)
 	}
 	row := t.Type()
 	misfits := reader.misfits(row, d.format.widerNumbers, d.paths)

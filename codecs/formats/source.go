@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"leat/codecs"
+	"leat/codecs/protocodec"
 	"leat/codecs/registry"
 	"leat/internal/fault"
 )
@@ -73,6 +74,9 @@ func (l *Library) source(ctx context.Context, spec codecs.FormatSpec, translated
 	if err == nil && f.reader != nil {
 		err = f.narrow(spec)
 	}
+	if err == nil && f.reader != nil && f.subject != "" {
+		err = f.addLaterFields(spec)
+	}
 	if err == nil && f.reader != nil && f.subject != "" && spec.AllVersions {
 		f.widest, err = f.widestRow()
 	}
@@ -120,6 +124,10 @@ type format struct {
 	exact   bool         // see codecs.FormatSpec.Exact
 	details bool         // see codecs.FormatSpec.Details
 	widest  *codecs.Type // replaces the row type of reader for codecs.FormatSpec.AllVersions
+	// extended is reader with the fields of codecs.FormatSpec.LaterPins; nil if there are none. For Protobuf, only its row
+	// type differs, and laterMessages has the message of each of these versions.
+	extended      *schema
+	laterMessages []*protocodec.Message
 	// asWritten means that framed records are not converted to the schema of reader.
 	asWritten bool
 
@@ -140,7 +148,7 @@ func (f *format) target() *schema {
 	if f.asWritten {
 		return nil
 	}
-	return f.reader
+	return cmp.Or(f.extended, f.reader)
 }
 
 // isText reports whether s is the text of a schema, not the name of a subject.
@@ -274,7 +282,7 @@ func (f *format) TypeAt(path codecs.Path) (*codecs.Type, error) {
 	if f.reader == nil {
 		return codecs.UnknownType(), nil
 	}
-	row := cmp.Or(f.widest, f.reader.row)
+	row := cmp.Or(f.widest, cmp.Or(f.extended, f.reader).row)
 	if f.exact && f.reader.exact != nil {
 		_, row = f.reader.exact()
 	}

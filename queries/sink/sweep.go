@@ -3,6 +3,7 @@ package sink
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"leat/internal/fault"
@@ -11,7 +12,8 @@ import (
 )
 
 // A sweep deletes the keys that earlier versions of a query have written to a target and that the current version does
-// not have. It knows them from the results of these versions, so it never touches other keys of a shared target.
+// not have. It knows them from the results of these versions, so it never touches other keys of a shared target. After
+// an edit, the rows of the current version that later rows of their groups have replaced count as an earlier version.
 //
 // The pump of the current version sweeps between two writes, once the version has caught up. Deletions are fenced like
 // rows, so they cannot overtake a later row of their key. A sweep records no progress: one that is interrupted begins
@@ -29,6 +31,8 @@ type Version struct {
 	From int64
 	// Whole is the end of the last whole round in the results, read after View; nil if the version has no rounds.
 	Whole *log.Offset
+	// Edited is set in the current version if later rows of a group may have another key than earlier ones.
+	Edited bool
 }
 
 // Sweeper tells a pump when to sweep, and after which versions. Errors are faults.
@@ -143,6 +147,12 @@ func (p *Pump) planSweep(ctx context.Context, w KeyedWriter) (*Sweep, error) {
 			progress.Done = *progress.unwritten
 		}
 		s.earlier = appendLogs(s.earlier, v, w.KeysOf(v), progress.Done)
+	}
+	if current.Edited {
+		replaced := current
+		replaced.From, replaced.Results.To = math.MinInt64, max(current.Results.From, min(current.Results.To, written))
+		s.earlier = appendLogs(s.earlier, &replaced, w.KeysOf(&replaced), written)
+		s.edited = true
 	}
 	return s, nil
 }

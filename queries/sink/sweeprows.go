@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"math/bits"
+	"slices"
 
 	"leat/codecs"
 	"leat/log"
@@ -23,6 +24,8 @@ type Sweep struct {
 	current, earlier []sweptLog // oldest first
 	most             int        // maxSweptKeys, less in tests
 	buf              []byte
+
+	edited bool // only the last record of each group counts in current
 }
 
 // End returns the end of the results of the current version that the sweep compares.
@@ -40,6 +43,7 @@ type sweptLog struct {
 	version *Version
 	keys    RowKeys
 	written log.Offset // the sink has certainly written the records before this offset
+	only    *RowSet    // if not nil, the other records are passed over
 	first   int64      // number of its first record among those of all logs in its list
 }
 
@@ -100,6 +104,9 @@ func (s RowSet) next(n int64) int64 {
 // Stale returns the last record in the earlier logs of each key that the target may still have and that the current
 // version has neither written nor withdrawn.
 func (s *Sweep) Stale(ctx context.Context) (RowSet, error) {
+	if err := s.findLatest(ctx); err != nil {
+		return RowSet{}, err
+	}
 	return s.lastRows(ctx, s.earlier, s.current, func(l *sweptLog, r SweptRow) bool {
 		start := int64(math.MinInt64)
 		if window, _, _ := output.GroupOf(r.LogKey); window.Kind == codecs.Int {
@@ -111,7 +118,30 @@ func (s *Sweep) Stale(ctx context.Context) (RowSet, error) {
 
 // Live returns the last row of each key of the current version, unless it is withdrawn.
 func (s *Sweep) Live(ctx context.Context) (RowSet, error) {
+	if err := s.findLatest(ctx); err != nil {
+		return RowSet{}, err
+	}
 	return s.lastRows(ctx, s.current, nil, func(_ *sweptLog, r SweptRow) bool { return !output.IsWithdrawal(r.LogKey) })
+}
+
+// findLatest makes scans of the current version pass over the records that their groups have replaced, if the version
+// has been edited.
+func (s *Sweep) findLatest(ctx context.Context) error {
+	if !s.edited || s.current[0].only != nil {
+		return nil
+	}
+	byGroup := slices.Clone(s.current)
+	for i := range byGroup {
+		byGroup[i].keys = nil
+	}
+	latest, err := s.lastRows(ctx, byGroup, nil, func(*sweptLog, SweptRow) bool { return true })
+	if err != nil {
+		return err
+	}
+	for i := range s.current {
+		s.current[i].only = &latest
+	}
+	return nil
 }
 
 // lastRows returns the last record of each key in the logs of, if it is wanted and the key is not in the logs except.
@@ -221,6 +251,9 @@ func (s *Sweep) read(
 			keys.Decode(values)
 			for i, value := range values {
 				at := first + log.Offset(i)
+				if l.only != nil && !l.only.has(l.number(at)) {
+					continue
+				}
 				if key, err := keys.Key(i); err == nil && key != nil {
 					row(at, SweptRow{key, value, output.Details(headers[i]), logKeys[i], at < l.written, l.number(at)})
 				}

@@ -88,6 +88,14 @@ type Sink struct {
 	Members []string // members of the output row, nil if they are not known
 	// Identity is set in a compiled plan if the rows change and the target has no Key of its own.
 	Identity *Identity
+	// EarlierSchemas are for the rows that the query has computed before its edits, oldest first.
+	EarlierSchemas []EarlierSchema
+}
+
+// EarlierSchema is the schema that the values of a sink had before an edit. It is stored with the query.
+type EarlierSchema struct {
+	Pin     string   `json:"pin"`
+	Members []string `json:"members,omitempty"` // see Sink.Members
 }
 
 // KeyPart is a part of the key of a row.

@@ -45,6 +45,10 @@ func TestTableEqualsTheView(t *testing.T) {
 			runSweepCase(s, run)
 		})
 	}
+	t.Run("an edit abandons keys", func(t *testing.T) {
+		s, _ := start(t, database.Address, "id bigint primary key, v bigint")
+		editKeysOfTotals(s)
+	})
 	t.Run("a null key in a table that the sink has made", func(t *testing.T) {
 		s, table := start(t, database.Address, "")
 		database.Query(t, "drop table "+table)

@@ -158,7 +158,7 @@ func (s *swept) quiet() {
 		q, err := s.catalogue.Find("q")
 		s.must(err)
 		st, err := s.Status.Get(s.t.Context(), "q")
-		return err == nil && len(q.Unswept()) == 0 && st.Rebuild == nil && len(st.Partitions) > 0 &&
+		return err == nil && !q.NeedsSweep() && st.Rebuild == nil && len(st.Partitions) > 0 &&
 			!slices.ContainsFunc(st.Partitions, func(p status.PartitionStatus) bool { return p.Lag > 0 }) &&
 			len(st.Sinks) == 1 && st.Sinks[0].Lag == 0
 	})

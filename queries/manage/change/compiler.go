@@ -119,11 +119,17 @@ func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, 
 
 // compile plans the spec in body, which may have comments. text is that spec without comments and white space.
 func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text []byte, w spec.Warnings, err error) {
+	return c.compileWith(ctx, c.newNames(ctx), body)
+}
+
+// compileWith is like compile, in a given environment.
+func (c *compiler) compileWith(
+	ctx context.Context, names plan.Names, body []byte,
+) (p *plan.Plan, text []byte, w spec.Warnings, err error) {
 	body = usertext.PlainJSON(body)
 	if err := authz.CheckNewSpec(ctx, body, c.kinds); err != nil {
 		return nil, nil, nil, err
 	}
-	names := c.newNames(ctx)
 	p, w, problems := names.Compile(ctx, body)
 	if len(problems) > 0 {
 		return nil, nil, nil, problems.Fault()

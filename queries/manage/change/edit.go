@@ -1,7 +1,9 @@
 package change
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,25 +32,34 @@ func (s *Service) Edit(
 ) (name string, warnings spec.Warnings, existing bool, err error) {
 	next, text, warnings, err := s.compiler.compileLatest(ctx, body)
 	if err != nil {
-		return s.handleResend(ctx, resendEdit, body, err)
+		refusal := err
+		if name, warnings, existing, err = s.handleResend(ctx, resendEdit, body, refusal); !errors.Is(err, refusal) {
+			return name, warnings, existing, err
+		}
+		if next, text, warnings, err = s.compiler.compileWithOwnNames(ctx, body); next == nil {
+			return "", nil, false, cmp.Or(err, refusal)
+		}
 	}
 	ended, oldRows := false, spec.Warnings(nil)
 	err = s.catalogue.Alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if existing = len(spec.ChangedMembers(q.Spec, text)) == 0; existing && q.Rebuild == nil {
 			return putText(t, q, body)
 		}
-		e := s.withoutRebuild(t, q)
+		e := editedEntry{Entry: s.withoutRebuild(t, q)}
 		if !existing {
 			if err := s.edit(ctx, q, &e, text); err != nil {
 				return true, err
 			}
-			if err := s.readerGuard.editReaders(ctx, t, catalogue.Parse(e, s.kinds)); err != nil {
+			if err := s.readerGuard.editReaders(ctx, t, catalogue.Parse(e.Entry, s.kinds)); err != nil {
+				return true, err
+			}
+			if err := e.pinSinkSchema(ctx, q); err != nil {
 				return true, err
 			}
 		}
 		e.Text = originalText(body)
-		ended, oldRows = q.Rebuild != nil, oldRowsWarning(q, catalogue.Parse(e, s.kinds))
-		return false, catalogue.Put(t, e)
+		ended, oldRows = q.Rebuild != nil, oldRowsWarning(q, catalogue.Parse(e.Entry, s.kinds))
+		return false, catalogue.Put(t, e.Entry)
 	})
 	if err != nil {
 		return "", nil, false, err
@@ -101,9 +112,16 @@ func putText(t *bus.Txn, q *catalogue.Query, body []byte) (unchanged bool, err e
 	return false, catalogue.Put(t, e)
 }
 
+// editedEntry is the catalogue entry of a query during an edit.
+type editedEntry struct {
+	catalogue.Entry
+	// withNewSchema is the plan in which the sink has chosen its schema again; nil if the sink keeps its schema.
+	withNewSchema *plan.Plan
+}
+
 // edit updates e, the catalogue entry of q, with the new spec in text. It returns an error if q cannot keep its state.
 // If edit sets a field that the state depends on, catalogue.Version.WithSpecOf must copy that field too.
-func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
+func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, text []byte) error {
 	saved, _, err := checkpoint.Load(s.docs, q.Shard, q.ID)
 	if err != nil {
 		return err
@@ -122,16 +140,31 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	names.Others = pinnedResolver{q.Reads, s.compiler.resolver(ctx)}
 	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
 	names.SQLTables = s.compiler.editedTables(ctx, names, q, text)
-	next, _, problems := names.Compile(ctx, text)
-	if len(problems) > 0 {
-		return problems.Fault()
+	compile := func(names plan.Names) (*plan.Plan, error) {
+		p, _, problems := names.WithLaterPins(e.LaterFormats).Compile(ctx, text)
+		if len(problems) > 0 {
+			return nil, problems.Fault()
+		}
+		return p, nil
+	}
+	next, err := e.compileWithNeededFields(ctx, q, names, compile)
+	if err != nil {
+		return err
 	}
 	// The state may hold buffered changes that have not been emitted yet. If the query has an emit interval, assume
 	// that it does, because the job may buffer more changes before it stops.
 	mayHoldChanges := saved.HoldsChanges() || old.ChangesEveryMs > 0
-	if err := s.checkChanges(ctx, q, plan.Compare(old, next, mayHoldChanges)); err != nil {
+	changes := plan.Compare(old, next, mayHoldChanges)
+	if err := s.checkChanges(ctx, q, changes); err != nil {
 		return err
 	}
+	if changes.ChooseSchema() {
+		names.Pins = q.SourceFormats()
+		if e.withNewSchema, err = compile(names); err != nil {
+			return err
+		}
+	}
+	e.EditedKeys = e.EditedKeys || changes.Reshapes() && q.HasComputedKeys()
 	if err := s.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
 	}

@@ -33,13 +33,17 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e
 		return e, false, nil
 	}
 	var readers bus.Txn
-	e, compatible, err := c.planEdit(q, text, &readers)
+	edited, compatible, err := c.planEdit(q, text, &readers)
 	switch requested := c.change.FromNow == FromNowRequested; {
 	case !sameRows && !requested:
 		c.rootEditable = compatible
 		// Ignore err: the edit was only a trial, to find out whether to suggest it to the user.
 		return e, false, nil
 	case compatible:
+		if err := edited.pinSinkSchema(c.ctx, q); err != nil {
+			return e, false, err
+		}
+		e = edited.Entry
 		c.txn.Puts = append(c.txn.Puts, readers.Puts...)
 		c.result.Warnings = append(c.result.Warnings, oldRowsWarning(q, q.WithEntry(e))...)
 	case requested && err == nil:
@@ -53,16 +57,16 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e
 // the edit and needs a rebuild.
 func (c *cascade) planEdit(
 	q *catalogue.Query, text []byte, t *bus.Txn,
-) (e catalogue.Entry, compatible bool, err error) {
-	e = q.Entry
+) (e editedEntry, compatible bool, err error) {
+	e.Entry = q.Entry
 	if q.Rebuild != nil || c.compiler.tables.Outdated(q) != "" {
 		return e, false, nil
 	}
 	if err = c.edit(c.ctx, q, &e, text); err == nil {
-		err = c.readerGuard.editReaders(c.ctx, t, q.WithEntry(e))
+		err = c.readerGuard.editReaders(c.ctx, t, q.WithEntry(e.Entry))
 	}
 	if err == nil {
-		compatible, err = c.editSuitsDependents(q, q.WithEntry(e))
+		compatible, err = c.editSuitsDependents(q, q.WithEntry(e.Entry))
 	}
 	// These errors only mean that an edit is impossible, for example because the new spec does not match the schemas
 	// stored with q. A rebuild may still work.

@@ -15,7 +15,8 @@ type Change struct {
 	// Reshapes means that the same state may give rows with other fields or values.
 	Reshapes bool `json:"-"`
 
-	harmless bool // it cannot be the reason why an operator stores other rows
+	harmless      bool // it cannot be the reason why an operator stores other rows
+	choosesSchema bool // see Changes.ChooseSchema
 }
 
 // Verdict says whether a query keeps its state.
@@ -47,6 +48,11 @@ func (list Changes) NeedingFeature() []string {
 // Reshapes reports whether any of the changes does.
 func (list Changes) Reshapes() bool {
 	return slices.ContainsFunc(list, func(c Change) bool { return c.Reshapes })
+}
+
+// ChooseSchema reports whether the sink has to choose its schema again, as for a new query.
+func (list Changes) ChooseSchema() bool {
+	return slices.ContainsFunc(list, func(c Change) bool { return c.choosesSchema })
 }
 
 func (list Changes) members(has func(Change) bool) (pointers []string) {

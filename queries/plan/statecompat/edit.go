@@ -6,7 +6,6 @@ import (
 
 	"leat/codecs/debezium"
 	"leat/queries/plan/internal/sourcebind"
-	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
@@ -38,8 +37,12 @@ func Compare(old, next *Plan, hasPendingRows bool) (changes Changes) {
 			changes = append(changes, stageEdit{old, next, old.Stages[at], after}.changes()...)
 		}
 	}
-	if changes.Obstacles() != nil || sameStages(old, next, hasPendingRows) && next.sameStateLayout(old) {
+	if changes.Obstacles() != nil {
 		return changes
+	}
+	if sameStages(old, next, hasPendingRows) && next.sameStateLayout(old) {
+		changes = append(changes, ofSourceSchemas(old, next)...)
+		return append(changes, ofSinkSchema(old, next, changes)...)
 	}
 	// No change is incompatible by itself, but together they change what some stage stores.
 	for i := range changes {
@@ -188,8 +191,8 @@ func (s stageEdit) ofSelect() Change {
 	switch {
 	case s.before.Ranking != nil && s.before.Ranking.PerWindow:
 		return needsRebuild(changesStored)
-	case s.after.Final && s.next.hasSchema():
-		return needsRebuild("changes the schema of the sink")
+	case s.after.Final && s.next.hasKeySchema():
+		return needsRebuild(changesKeySchema)
 	}
 	c := s.ofStreamStep()
 	c.Reshapes = true
@@ -205,11 +208,6 @@ func (s stageEdit) ofTop() Change {
 		return needsRebuild("changes how the stored rows are ranked")
 	}
 	return s.ofStream()
-}
-
-// hasSchema reports whether the schema of a sink may be derived from the output rows.
-func (p *Plan) hasSchema() bool {
-	return slices.ContainsFunc(p.Sinks, func(to sink.Sink) bool { return to.HasSchema() })
 }
 
 // sameRanking reports whether two rankings have the same sort order and the same partitioning. A field counts as the

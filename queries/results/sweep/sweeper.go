@@ -1,5 +1,5 @@
-// Package sweep tells the keyed sink of a restarted or rebuilt query when to delete the keys that only earlier versions
-// have written, and where to find them. The sink does the deleting, see sink.Sweeper.
+// Package sweep tells the keyed sink of a restarted, rebuilt or edited query when to delete the keys that only earlier
+// specs have written, and where to find them. The sink does the deleting, see sink.Sweeper.
 package sweep
 
 import (
@@ -47,7 +47,7 @@ func (s *Sweeper) query() (*catalogue.Query, error) {
 // Due implements sink.Sweeper.
 func (s *Sweeper) Due() bool {
 	q, err := s.query()
-	return err != nil || len(q.Unswept()) > 0 // after an error, CaughtUp asks again
+	return err != nil || q.NeedsSweep() // after an error, CaughtUp asks again
 }
 
 // Discarded implements sink.Sweeper. It leaves out versions whose shard is down: they write nothing, and must not hold
@@ -115,6 +115,7 @@ func (s *Sweeper) Versions(ctx context.Context) (current sink.Version, earlier [
 		earlier = append(earlier, one)
 	}
 	current, err = s.version(ctx, q)
+	current.Edited = q.EditedKeys
 	return current, earlier, err
 }
 
@@ -147,13 +148,14 @@ func (s *Sweeper) version(ctx context.Context, q *catalogue.Query) (sink.Version
 func (s *Sweeper) Done(ctx context.Context, deleted int64) error {
 	err := s.Catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		q, err := s.query()
-		if err != nil || len(q.Unswept()) == 0 {
+		if err != nil || !q.NeedsSweep() {
 			return true, err
 		}
 		t.Frees = true
 		s.Catalogue.PutCleanup(t, q.Discarded...)
 		e := q.Entry
 		e.Discarded, e.Earlier = nil, slices.Clone(e.Earlier)
+		e.EditedKeys = e.EditedKeys && q.Resumes != s.Query.Resumes // a later edit has not been swept
 		for i := range e.Earlier {
 			if q.AwaitsSweep(e.Earlier[i].ID) {
 				e.Earlier[i].Sweep = catalogue.SweepDone

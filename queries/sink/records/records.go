@@ -4,6 +4,7 @@ package records
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -25,8 +26,9 @@ type Row struct {
 type Encoder struct {
 	config  sink.Config
 	formats sink.Formats
-	keys    sink.RowKeys     // nil unless the sink computes keys
-	values  codecs.RowWriter // nil: the values are the rows
+	keys    sink.RowKeys       // nil unless the sink computes keys
+	values  codecs.RowWriter   // nil: the values are the rows
+	earlier []codecs.RowWriter // for sink.Sink.EarlierSchemas, newest first
 
 	evolving  evolvingFormat    // nil unless the sink keeps types
 	newSymbol *codecs.NewSymbol // that the row after the last one of Read needs
@@ -48,7 +50,29 @@ func NewEncoder(ctx context.Context, c sink.Config, formats sink.Formats) (_ *En
 			return nil, err
 		}
 	}
-	return e, e.openFormat(ctx)
+	if err := e.openFormat(ctx); err != nil {
+		return nil, err
+	}
+	return e, e.openEarlier(ctx)
+}
+
+// openEarlier creates the writers for the rows from before edits. It leaves out a schema that has been deleted.
+func (e *Encoder) openEarlier(ctx context.Context) error {
+	for _, earlier := range slices.Backward(e.config.Sink.EarlierSchemas) {
+		format := e.config.Sink.Format
+		format.Pin = earlier.Pin
+		var w codecs.RowWriter
+		f, err := e.formats.Sink(ctx, format, codecs.UnknownType())
+		if err == nil {
+			w, err = f.Writer(earlier.Members)
+		}
+		if err == nil {
+			e.earlier = append(e.earlier, w)
+		} else if fault.Retryable(err) || ctx.Err() != nil {
+			return fmt.Errorf("write to topic %q: %w", format.Topic, err)
+		}
+	}
+	return nil
 }
 
 // openFormat creates the writer for the values.
@@ -147,7 +171,7 @@ func (e *Encoder) encode(r *Row, i int, value []byte) (err error) {
 	case e.values == nil:
 		r.Record.Value = value
 	default:
-		if e.value, err = e.values.Append(e.value[:0], e.withDetails(value, e.headers[i])); err != nil {
+		if err := e.encodeValue(e.withDetails(value, e.headers[i])); err != nil {
 			if e.newSymbol = e.missingSymbol(err); e.newSymbol == nil {
 				e.growth.refusal = e.growth.obstacle(r.Offset, err)
 			}
@@ -159,6 +183,21 @@ func (e *Encoder) encode(r *Row, i int, value []byte) (err error) {
 		e.setHeaders(&r.Record, e.headers[i])
 	}
 	return nil
+}
+
+// encodeValue sets e.value. The log does not say where an edit took effect, so a row that the present schema refuses is
+// offered to the earlier ones. The error is that of the present schema.
+func (e *Encoder) encodeValue(row []byte) (refusal error) {
+	if e.value, refusal = e.values.Append(e.value[:0], row); refusal == nil {
+		return nil
+	}
+	for _, w := range e.earlier {
+		if value, err := w.Append(e.value[:0], row); err == nil {
+			e.value = value
+			return nil
+		}
+	}
+	return refusal
 }
 
 // withDetails returns a row with the details of its values. It is valid until the next call.

@@ -11,6 +11,7 @@ import (
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/plan/statecompat"
+	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 )
@@ -70,6 +71,12 @@ type Version struct {
 	FirstDelays []spec.Delay `json:"first_delays,omitempty"`
 	// Formats pins the formats and schemas that the version was created with, see Plan.Pins.
 	Formats []string `json:"formats,omitempty"`
+	// LaterFormats pins the later versions of the sources' schemas whose fields edits have added, oldest first.
+	LaterFormats []string `json:"later_formats,omitempty"`
+	// EarlierSchemas has the schemas that the sink had before edits replaced its pin in Formats, oldest first.
+	EarlierSchemas []sink.EarlierSchema `json:"earlier_schemas,omitempty"`
+	// EditedKeys means that an edit may have given groups other keys in the sink, and that the old ones await a sweep.
+	EditedKeys bool `json:"edited_keys,omitempty"`
 	// Zones pins the rules that its time zones had then, see Plan.Zones.
 	Zones codecs.ZoneRules `json:"zones,omitempty"`
 	// Reads describes the other queries that the spec reads, as they were when the version was created or one of them was
@@ -106,7 +113,7 @@ func (v *Version) Semantics() plan.Semantics {
 // WithSpecOf returns the version with the members that an edit changes taken from another one.
 func (v Version) WithSpecOf(other *Version) Version {
 	v.Spec, v.StateNumbers, v.Columns, v.Zones = other.Spec, other.StateNumbers, other.Columns, other.Zones
-	v.Reads, v.Tables, v.SQL = other.Reads, other.Tables, other.SQL
+	v.Reads, v.Tables, v.SQL, v.LaterFormats = other.Reads, other.Tables, other.SQL, other.LaterFormats
 	v.FirstDelays = other.FirstDelays
 	return v
 }

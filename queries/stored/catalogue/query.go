@@ -107,11 +107,19 @@ func Parse(e Entry, kinds sink.Kinds) *Query {
 	q.Parsed, q.Sinks = parsed, sinks
 	for i := range q.Sinks {
 		q.Sinks[i].SetPins(e.Formats[min(len(parsed.Topics()), len(e.Formats)):])
+		if q.Sinks[i].HasSchema() {
+			q.Sinks[i].EarlierSchemas = e.EarlierSchemas
+		}
 		if q.Sinks[i].Topic != "" && names.OmitsNullSinkKeys {
 			q.Sinks[i].AllKeys = false
 		}
 	}
 	return q
+}
+
+// SourceFormats returns the part of Formats that is for the sources.
+func (q *Query) SourceFormats() []string {
+	return slices.Clip(q.Formats[:min(len(q.Parsed.Topics()), len(q.Formats))])
 }
 
 // Jobs returns the versions that have a job: the current one, and one that is being built.
@@ -194,7 +202,7 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 	names.Topics, names.Formats, names.Pins, names.SchemasOf = c.topics, c.formats, q.Formats, q.SchemasOf
 	names.Columns, names.StatefulNodes, names.PresentRows = q.Columns, q.StatefulNodes, c
 	names.Existing, names.Semantics, names.SinkKinds = true, q.Semantics(), c.kinds
-	p, _, problems := names.CompileSpec(ctx, q.Parsed)
+	p, _, problems := names.WithLaterPins(q.LaterFormats).CompileSpec(ctx, q.Parsed)
 	if len(problems) > 0 {
 		return nil, problems.Fault()
 	}

@@ -15,6 +15,9 @@ import (
 // After a restart or a rebuild, a keyed sink has keys that only earlier versions of the query have written. A sweep
 // deletes these keys once the current version has caught up. It finds them in the results of the earlier versions, so
 // those results are kept until then. See package sweep and sink.Sweeper.
+//
+// An edit may also abandon keys, if it changes the values that they are computed from. The sweep then finds them in the
+// results of the current version.
 
 // SweepState is the value of Version.Sweep.
 type SweepState string
@@ -66,6 +69,15 @@ func (q *Query) Unswept() []*Query {
 	})
 }
 
+// NeedsSweep reports whether the sink of the current version may have keys that the view does not have.
+func (q *Query) NeedsSweep() bool { return q.EditedKeys || len(q.Unswept()) > 0 }
+
+// HasComputedKeys reports whether a group's key in the sink is computed from its output row, which later rows replace.
+func (q *Query) HasComputedKeys() bool {
+	to := q.KeyedSink()
+	return to != nil && to.Key != nil && to.Changes
+}
+
 // SweptBy returns the versions of a query whose keys a next version would sweep.
 func (q *Query) SweptBy(next *Query) []*Query {
 	return slices.DeleteFunc(slices.Concat(q.Discarded, q.WithEarlier()), func(v *Query) bool {
@@ -76,8 +88,7 @@ func (q *Query) SweptBy(next *Query) []*Query {
 // AwaitsSweep reports whether a sweep needs the results of a version. It needs all rows of the current one, because the
 // view does not have those of every window.
 func (q *Query) AwaitsSweep(id string) bool {
-	unswept := q.Unswept()
-	return len(unswept) > 0 && id == q.ID || slices.ContainsFunc(unswept, func(v *Query) bool { return v.ID == id })
+	return id == q.ID && q.NeedsSweep() || slices.ContainsFunc(q.Unswept(), func(v *Query) bool { return v.ID == id })
 }
 
 // HasHistory reports whether results stay valid when their records are gone, as those of windows do. Otherwise the

@@ -11,10 +11,12 @@ import (
 // addSweep enables sweeps in config, which configures a sink of version v. It does so only if the sink's target is
 // meant to hold exactly the keys of v's view. Otherwise, a key that is missing from the view might not be stale.
 func (u *Runner) addSweep(config *sink.Config, r *Run, v *catalogue.Query) {
-	if config.Sink.Log != output.Results || !v.Sweeps() {
+	if config.Sink.Log != output.Results || !v.Sweeps() && !v.EditedKeys {
 		return
 	}
-	config.Owner = v.KeyOwner()
+	if v.Sweeps() {
+		config.Owner = v.KeyOwner()
+	}
 	if v.Role == catalogue.Current {
 		config.Sweeper = &sweep.Sweeper{
 			Node: u.node, Catalogue: u.catalogue, Topics: u.topics, Docs: u.docs, Query: r.query,

@@ -1,0 +1,93 @@
+package formats
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"leat/codecs"
+	"leat/codecs/protocodec"
+)
+
+// IsLaterPin reports whether pin selects a later version of the subject of than.
+func IsLaterPin(pin, than string) bool {
+	a, b := parsePin(pin), parsePin(than)
+	later, _ := strconv.Atoi(a.number)
+	earlier, _ := strconv.Atoi(b.number)
+	return a.subject != "" && a.subject == b.subject && later > earlier
+}
+
+// addLaterFields implements codecs.FormatSpec.LaterPins.
+func (f *format) addLaterFields(spec codecs.FormatSpec) error {
+	if _, number, err := subjectOf(spec); f.exact || !isText(spec.Schema) && (err != nil || number > 0) {
+		return nil // records are read as they were written, or the spec has chosen the version
+	}
+	for _, pin := range spec.LaterPins {
+		if !IsLaterPin(pin, f.pin) {
+			continue
+		}
+		later := &format{library: f.library}
+		if err := later.pinned(codecs.FormatSpec{Pin: pin}); err != nil {
+			return err
+		}
+		if f.extend(later.reader) {
+			f.text += fmt.Sprint(", with the fields of version ", parsePin(pin).number)
+		}
+	}
+	return nil
+}
+
+// extend adds the new fields of a version to f.extended. It returns false if that has no counterpart of the query's
+// record or message.
+func (f *format) extend(later *schema) bool {
+	next := *cmp.Or(f.extended, f.reader)
+	next.id = 0 // no record is written with it
+	switch {
+	case later.avro != nil && next.avro != nil:
+		next.avro = f.evolution(later).Extended(next.avro, later.avro)
+		next.row = next.avro.Type()
+	case later.proto != nil && next.message != nil:
+		m, err := later.proto.With(f.expansion()).Message("." + f.reader.typeName())
+		if err != nil {
+			return false
+		}
+		m = f.withOwnNames(m, f.reader.message)
+		f.laterMessages = append(f.laterMessages, m)
+		next.row = (&widening{addsFields: true}).of(next.row, m.Type())
+	default:
+		return false
+	}
+	f.extended = &next
+	return true
+}
+
+// withOwnNames returns m with the names by which the query knows its fields. own is the result of versionOf. Each field
+// has the name of the first version in which the query has seen it.
+func (f *format) withOwnNames(m, own *protocodec.Message) *protocodec.Message {
+	if own == f.reader.message {
+		for _, later := range slices.Backward(f.laterMessages) {
+			m = m.Renamed(later)
+		}
+	}
+	return m.Renamed(own)
+}
+
+// unframed returns the schema for records without a frame, from which paths are read. An Avro record can only be read
+// with the version that wrote it, which is taken to be the query's first. A Protobuf record can be read with any
+// version, so that is the first one that has all paths.
+func (f *format) unframed(paths []codecs.Path) *schema {
+	s := f.reader
+	lacks := func(path codecs.Path) bool {
+		_, err := typeAt(s.row, path)
+		return err != nil
+	}
+	for _, m := range f.laterMessages {
+		if !slices.ContainsFunc(paths, lacks) {
+			break
+		}
+		s = new(*f.reader)
+		s.message, s.row = m, m.Type()
+	}
+	return s
+}

@@ -1,0 +1,74 @@
+package queries
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"leat/queries/querytest"
+)
+
+// editInPlace edits the query to the given fields, with a sink that has the key "id".
+func (s *swept) editInPlace(members string) {
+	s.t.Helper()
+	_, _, _, err := s.Changes.Edit(s.t.Context(), []byte(`{"name":"q",`+members+`,"sink":`+s.to.sink(`"id"`)+`}`))
+	s.must(err)
+}
+
+// totalsBy returns the fields of a query with running totals, whose output has an expression as its id.
+func totalsBy(id string) string {
+	return `"source":{"topic":"in"},"group_by":["id"],"aggregate":{"v":"sum(v)"},"emit":"changes",` +
+		`"max_state_bytes":10000000,"select":{"id":"` + id + `","v":"v"}`
+}
+
+// editKeysOfTotals shifts the keys of running groups, so that some go from one group to another.
+func editKeysOfTotals(s *swept) {
+	s.put(1, 10, 2, 20, 3, 30)
+	s.send(false, totalsBy("id"), `"id"`)
+	s.wantView(3)
+	s.to.write(s)
+	s.editInPlace(totalsBy("id + 2"))
+	s.want(`{"id":3,"v":10}`, `{"id":4,"v":20}`, `{"id":5,"v":30}`, foreignRow)
+
+	s.call(s.Changes.Pause)
+	s.editInPlace(totalsBy("id * 7"))
+	s.editInPlace(totalsBy("id"))
+	s.put(1, 1)
+	s.stop()
+	s.start(s.bus)
+	s.call(s.Changes.Resume)
+	s.want(`{"id":1,"v":11}`, `{"id":2,"v":20}`, `{"id":3,"v":30}`, foreignRow)
+}
+
+// TestEditAbandonsKeys: after an edit, a sink has the rows of the view, and those of other writers.
+func TestEditAbandonsKeys(t *testing.T) {
+	t.Parallel()
+	forKeyedTargets(t, "running groups", editKeysOfTotals)
+	forKeyedTargets(t, "results that have expired", func(s *swept) {
+		const groups, short = 3000, `,"results":{"ttl":"1s"}`
+		var want []string
+		for id := range groups {
+			s.put(id, 1)
+			want = append(want, fmt.Sprintf(`{"id":%d,"v":1}`, id+groups/2))
+		}
+		s.send(false, totalsBy("id")+short, `"id"`)
+		s.quiet()
+		s.bus.SetTime(time.Hour.Milliseconds())
+		time.Sleep(time.Hour) // virtual time
+		s.editInPlace(totalsBy(fmt.Sprint("id + ", groups/2)) + short)
+		s.want(want...)
+	})
+	forKeyedTargets(t, "closed windows keep their keys", func(s *swept) {
+		windows := func(id string) string {
+			return `"source":{"topic":"in","event_time":"t"},"group_by":["k"],"window":{"tumbling":10},"emit":"changes",` +
+				`"aggregate":{"v":"count()"},"select":{"id":"` + id + `","v":"v"}`
+		}
+		for p := range int32(2) {
+			querytest.Append(s.t, s.bus, p, recordsAt(1, 12)...)
+		}
+		s.send(false, windows("window_start"), `"id"`)
+		s.want(`{"id":0,"v":2}`, `{"id":10,"v":2}`)
+		s.editInPlace(windows("window_end"))
+		s.want(`{"id":0,"v":2}`, `{"id":20,"v":2}`)
+	})
+}

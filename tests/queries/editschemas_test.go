@@ -1,0 +1,161 @@
+package queries
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"leat/codecs"
+	"leat/log/bus"
+	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
+)
+
+// orderVersions has, by format, three versions of a schema. The second renames "who" and "at", and adds "coupon" and
+// "at.zip". The third renames "coupon", and adds "gift".
+var orderVersions = map[string][3]string{
+	codecs.FormatAvro: {
+		avroRecordOf(`{"name":"who","type":"string"},` +
+			`{"name":"at","type":{"type":"record","name":"A","fields":[{"name":"city","type":"string"}]}}`),
+		avroRecordOf(`{"name":"client","aliases":["who"],"type":"string"},` + avroPlace +
+			`,{"name":"coupon","type":["null","string"],"default":null}`),
+		avroRecordOf(`{"name":"client","type":"string"},` + avroPlace +
+			`,{"name":"code","aliases":["coupon"],"type":["null","string"],"default":null},` +
+			`{"name":"gift","type":"boolean","default":false}`),
+	},
+	codecs.FormatProtobuf: {
+		protoOf(`string who = 1; A at = 2; message A { string city = 1; }`),
+		protoOf(`string client = 1; ` + protoPlace + ` optional string coupon = 3;`),
+		protoOf(`string client = 1; ` + protoPlace + ` optional string code = 3; bool gift = 4;`),
+	},
+}
+
+const (
+	avroPlace = `{"name":"place","aliases":["at"],"type":{"type":"record","name":"A","fields":[` +
+		`{"name":"city","type":"string"},{"name":"zip","type":["null","long"],"default":null}]}}`
+	protoPlace = `A place = 2; message A { string city = 1; optional int64 zip = 2; }`
+
+	firstOrder  = `{"who":"ann","at":{"city":"x"}}`
+	secondOrder = `{"client":"ann","place":{"city":"x","zip":7},"coupon":"SPRING"}`
+	thirdOrder  = `{"client":"ann","place":{"city":"x","zip":8},"code":"FALL","gift":true}`
+)
+
+// TestEditNamesNewFields: an edit learns the fields of later versions, and the query keeps the names that it knows.
+func TestEditNamesNewFields(t *testing.T) {
+	t.Parallel()
+	for format, versions := range orderVersions {
+		inVirtualTime(t, format, func(t *testing.T) {
+			selecting := func(more string) string { return named("q", wholeRows+`,"select":{"who":"who"`+more+`}`) }
+			s := newPassScene(t, format, versions[0])
+			s.create(selecting(""))
+			s.send(firstOrder)
+			s.register("in", versions[1])
+			const second = `,"coupon":"coupon","zip":"at.zip"`
+			s.mustEdit(selecting(second))
+			s.send(secondOrder)
+			s.register("in", versions[2])
+			s.restart("two")
+			s.send(thirdOrder)
+			s.mustEdit(selecting(second + `,"gift":"gift"`))
+			s.send(thirdOrder)
+			s.wantResults(`{"who":"ann"}`, `{"who":"ann","coupon":"SPRING","zip":7}`, `{"who":"ann","coupon":"FALL","zip":8}`,
+				`{"who":"ann","coupon":"FALL","zip":8,"gift":true}`)
+			s.wantWarning("")
+			for _, field := range []string{"client", "code", "nothing"} {
+				if _, err := s.edit(selecting(`,"x":"` + field + `"`)); err == nil || !strings.Contains(err.Error(), "no field") {
+					t.Errorf("%s: %v", field, err)
+				}
+			}
+		})
+	}
+}
+
+// TestEditFiltersByANewField: the groups continue, and records of the first version have no value in the field.
+func TestEditFiltersByANewField(t *testing.T) {
+	t.Parallel()
+	const totals = `,"emit":"changes","max_state_bytes":1000000`
+	for format, versions := range map[string][2]string{
+		codecs.FormatAvro: {avroRecordOf(`{"name":"k","type":"string"}`),
+			avroRecordOf(`{"name":"k","type":"string"},{"name":"skip","type":["null","long"],"default":null}`)},
+		codecs.FormatProtobuf: {protoOf(`string k = 1;`), protoOf(`string k = 1; optional int64 skip = 2;`)},
+	} {
+		for language, c := range map[string]struct{ members, filter string }{
+			"JSON": {wholeRows + `%s,"group_by":["k"],"aggregate":{"n":"count()"}`, `,"filter":"skip == nil"`},
+			"SQL":  {`"sql":"SELECT k, count(*) AS n FROM \"in\" %s GROUP BY k"`, `WHERE skip IS NULL`},
+		} {
+			inVirtualTime(t, format+"/"+language, func(t *testing.T) {
+				s := newPassScene(t, format, versions[0])
+				s.create(named("q", fmt.Sprintf(c.members, "")+totals))
+				s.send(`{"k":"a"}`)
+				first := querytest.Records(t, s.bus, "in", 0)[0][len("-="):]
+				s.register("in", versions[1])
+				s.mustEdit(named("q", fmt.Sprintf(c.members, c.filter)+totals))
+				querytest.Append(t, s.bus, 0, first)
+				if format == codecs.FormatProtobuf {
+					querytest.Append(t, s.bus, 0, "\x0a\x01a\x10\x01") // without a frame
+				}
+				s.send(`{"k":"a","skip":1}`, `{"k":"a"}`)
+				querytest.WantRows(t, "the view", s.tableOf("q"), `{"k":"a","n":3}`)
+			})
+		}
+	}
+}
+
+// TestNewFieldsOfStoredObjects: an object that may be a key keeps its fields, or equal keys would be split.
+func TestNewFieldsOfStoredObjects(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, "avro", func(t *testing.T) {
+		versions := orderVersions[codecs.FormatAvro]
+		s := newPassScene(t, codecs.FormatAvro, versions[0])
+		members := wholeRows + `,"group_by":["at"],"aggregate":{"n":"count()"},"emit":"changes","max_state_bytes":1000000`
+		s.create(named("q", members))
+		s.send(firstOrder)
+		s.register("in", versions[1])
+		s.wantRebuild(named("q", members+`,"filter":"coupon != nil"`), "/source")
+		s.mustEdit(named("q", members+`,"filter":"who != 'bob'"`))
+		s.send(secondOrder)
+		querytest.WantRows(t, "the view", s.tableOf("q"), `{"at":{"city":"x"},"n":2}`)
+	})
+}
+
+// holdSinks makes all writes to the topic "out" fail until release is called.
+func (m *managed) holdSinks() (release func()) {
+	m.bus.Interfere(func(_ int, t bus.Txn) fakebus.Outcome {
+		if t.Copy != nil || slices.ContainsFunc(t.Appends, func(a bus.Append) bool { return a.Topic == "out" }) {
+			return fakebus.LostUnknown
+		}
+		return fakebus.Pass
+	})
+	return func() { m.bus.Interfere(nil) }
+}
+
+// TestEditBeforeASinkWithASchema: the sink gets a version for the new rows, and still writes those of the old spec.
+func TestEditBeforeASinkWithASchema(t *testing.T) {
+	t.Parallel()
+	for _, format := range []string{codecs.FormatAvro, codecs.FormatProtobuf} {
+		for language, c := range map[string]struct{ old, next string }{
+			"JSON": {wholeRows + `,"select":{"a":"a","b":"b"}`, wholeRows + `,"select":{"a":"a","c":"b + 1"}`},
+			"SQL":  {`"sql":"SELECT a, b FROM \"in\""`, `"sql":"SELECT a, b + 1 AS c FROM \"in\""`},
+		} {
+			inVirtualTime(t, format+"/"+language, func(t *testing.T) {
+				s := newPassScene(t, codecs.FormatAvro, avroRecordOf(`{"name":"a","type":"long"},{"name":"b","type":"long"}`))
+				sink := `,"sink":{"topic":"out","format":"` + format + `"}`
+				s.create(named("q", c.old+sink))
+				s.send(`{"a":1,"b":10}`)
+				release := s.holdSinks()
+				s.send(`{"a":2,"b":20}`)
+				s.mustEdit(named("q", c.next+sink))
+				s.wantSinkVersions(2)
+				release()
+				s.send(`{"a":3,"b":30}`)
+				got := s.sinkRows()
+				if len(got) != 3 || !strings.Contains(got[1], `"b":20`) || !strings.Contains(got[2], `"c":31`) {
+					t.Errorf("the sink has %s", got)
+				}
+				s.mustEdit(named("q", strings.Replace(c.next, "b + 1", "b + 2", 1)+sink))
+				s.wantSinkVersions(2)
+			})
+		}
+	}
+}
