@@ -150,6 +150,8 @@ type Query struct {
 	Text string `json:"text"`
 	// ResultsFrom is the offset of the first row that the current spec produced.
 	ResultsFrom int64 `json:"results_from"`
+	// CountsSince has the fields whose aggregates were added by an edit, with the time of that edit in milliseconds.
+	CountsSince map[string]int64 `json:"counts_since_ms"`
 	// Rebuild is the status of the new spec during a rebuild, else nil.
 	Rebuild *Query `json:"rebuild"`
 }

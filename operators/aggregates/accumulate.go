@@ -36,6 +36,9 @@ type Spec struct {
 	OfKey int
 	// ShortQuotient computes an average of decimals with decimal.Number.ShortQuo.
 	ShortQuotient bool
+
+	placement
+	results []int // the numbers of the results that it gives; nil = its index among the specs
 }
 
 // words is the state of an aggregate function that needs a fixed number of uint64 words per group. The methods get
@@ -103,6 +106,9 @@ type accumulator struct {
 	ofKey     int                      // Spec.OfKey
 	notations int                      // index of the accumulator for Spec.Notations; 0 if there is none
 	written   func(from []byte) []byte // set during a result with notations, see leastFrom
+
+	placement
+	opensEdit bool // it is the first accumulator that its edit has added
 
 	retracts bool  // the rows are those of a table
 	sets     *sets // nil unless the list is Stored

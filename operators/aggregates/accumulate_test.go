@@ -45,7 +45,7 @@ func listOf(a accumulator) *List {
 	if a.bag != nil {
 		size.bags = 1
 	}
-	return &List{all: []accumulator{a}, size: size}
+	return &List{all: []accumulator{a}, size: size, results: []int{0}}
 }
 
 // fold adds values to a fresh accumulator.

@@ -30,6 +30,9 @@ func (l *List) AddRows(in *Prepared, b *dataflow.Batch, rows []int32, words, bag
 	}
 	for i := range l.all {
 		a := &l.all[i]
+		if a.removed {
+			continue
+		}
 		if a.sameFilter == i {
 			a.pick(in.inputs[i].taken, rows)
 		}

@@ -160,7 +160,7 @@ func (f *Frame) Decode(slot uint32, encoded []byte) (err error) {
 	switch {
 	case len(encoded) == 0:
 	case f.Slides():
-		_, err = f.stored.Decode(encoded, f.slots.Partial(slot, 0), true)
+		_, err = f.stored.Decode(encoded, f.slots.Partial(slot, 0), true, 0)
 	default:
 		err = f.list.Restore(encoded, f.slots, slot)
 	}

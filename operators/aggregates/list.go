@@ -20,7 +20,11 @@ type List struct {
 	size  layout
 	table bool // the last aggregate counts the rows of a group, and has no result
 
-	results int // see Len
+	results []int // the index of the accumulator for each result
+	ofKeys  []int // the indexes of the accumulators with Spec.OfKey
+
+	edit        int  // see Edit
+	marksMissed bool // the last word of a slot is that of List.missed
 
 	readsColumns   bool // see takeColumns
 	operandColumns int  // width of Prepared.own
@@ -45,23 +49,21 @@ func (s Spec) DiffersForTables() bool {
 }
 
 func compile(specs []Spec, table bool) (*List, error) {
-	given, results := len(specs), 0
-	for _, s := range specs {
-		if s.OfKey == 0 {
-			results++
-		}
-	}
-	specs = withNotations(specs)
+	specs, results := numberResults(specs)
+	specs = inStoredOrder(specs)
 	if table {
 		specs = append(specs, Spec{Fn: count.Name})
 	}
 	list := make([]accumulator, len(specs))
-	size, columns, notations := layout{}, 0, given
+	l := &List{all: list, table: table, results: make([]int, results)}
+	size, columns := layout{}, 0
+	var notated []int // the accumulators whose notations are still to come
 	for i, s := range specs {
 		fn := Named(s.Fn)
 		switch {
 		case fn == nil:
 			return nil, fmt.Errorf("unknown aggregate %q", s.Fn)
+		case s.removed:
 		case s.Arg == nil && !fn.CountsRows:
 			return nil, fmt.Errorf("aggregate %q has no argument", s.Text)
 		case s.By == nil && fn.Second != nil && fn.Second.IsExpr() && s.Notations == nil:
@@ -73,10 +75,20 @@ func compile(specs []Spec, table bool) (*List, error) {
 			Function: fn, words: fn.words, bag: fn.bag, at: size.words, bagAt: size.bags, arg: s.Arg, by: s.By, filter: s.Filter,
 			param: s.Param, text: s.Text, hint: s.Hint, typ: s.Type, longest: MaxTextBytes, retracts: table,
 			convert: s.Result, shortQuotient: s.ShortQuotient, ofKey: s.OfKey, separator: s.Separator,
+			placement: s.placement, opensEdit: s.edit > l.edit,
 		}
-		if s.Notations != nil {
-			a.notations = notations
-			notations++
+		l.edit = max(l.edit, s.edit)
+		for _, result := range s.results {
+			l.results[result] = i
+		}
+		switch {
+		case s.Notations != nil:
+			notated = append(notated, i)
+		case s.results == nil && s.OfKey == 0 && len(notated) > 0:
+			list[notated[0]].notations, notated = i, notated[1:]
+		}
+		if s.OfKey > 0 {
+			l.ofKeys = append(l.ofKeys, i)
 		}
 		if table && fn.ofTables != nil {
 			a.words, a.bag = fn.ofTables, nil
@@ -99,10 +111,12 @@ func compile(specs []Spec, table bool) (*List, error) {
 	}
 	findShared(list, specs)
 	findFamilies(list)
-	return &List{
-		all: list, size: size, table: table, results: results, readsColumns: readsColumns(list), operandColumns: columns,
-		distinct: slices.ContainsFunc(list, func(a accumulator) bool { return a.isDistinct() }),
-	}, nil
+	if l.marksMissed = l.edit > 0; l.marksMissed {
+		size.words++
+	}
+	l.size, l.readsColumns, l.operandColumns = size, readsColumns(list), columns
+	l.distinct = slices.ContainsFunc(list, func(a accumulator) bool { return a.isDistinct() })
+	return l, nil
 }
 
 // Fork returns a list of the same aggregates with scratch memory of its own, for another goroutine. The two may be used
@@ -119,7 +133,7 @@ func (l *List) Fork() *List {
 }
 
 // Len returns the number of aggregates without Spec.OfKey.
-func (l *List) Len() int { return l.results }
+func (l *List) Len() int { return len(l.results) }
 
 // IsEmpty reports whether all rows of a group have been retracted. The result of Compile never says so.
 func (l *List) IsEmpty(p Partial) bool { return l.table && p.words(&l.all[len(l.all)-1])[0] == 0 }
@@ -220,6 +234,9 @@ func (l *List) Retract(from *Groups, slot uint32, in Operands) {
 // Join adds a partial to that in slot into of p, as if its rows had come after those of into. Both are of one source
 // partition, unless the aggregates are InAnyOrder. Moments of floats are merged as those of two partitions are.
 func (l *List) Join(p *Groups, into uint32, from Partial) {
+	if l.marksMissed {
+		l.noteMissed(p, into, *l.missed(from.Groups, from.Slot))
+	}
 	for i := range l.all {
 		l.all[i].join(p, into, from)
 	}
@@ -263,9 +280,16 @@ func (p Partial) words(a *accumulator) []uint64 { return a.of(p.Groups, p.Slot) 
 func (p Partial) bag(a *accumulator) *bag { return p.Groups.bag(p.Slot, a.bagAt) }
 
 // Result returns the result of aggregate i over the partials of a group, which are merged in this order. If a sum
-// does not fit, there is an error besides the exact decimal or the nearest float.
+// does not fit, there is an error besides the exact decimal or the nearest float. The result is null if a partial had
+// rows before the aggregate was added, see places.go.
 func (l *List) Result(i int, parts []Partial) (codecs.Value, error) {
-	a := &l.all[i]
+	return l.resultOf(&l.all[l.results[i]], parts)
+}
+
+func (l *List) resultOf(a *accumulator, parts []Partial) (codecs.Value, error) {
+	if l.marksMissed && slices.ContainsFunc(parts, func(p Partial) bool { return l.hasMissed(p, a.edit) }) {
+		return codecs.NullValue(), nil
+	}
 	if a.notations > 0 {
 		a.written = l.all[a.notations].leastFrom(parts)
 		defer func() { a.written = nil }()

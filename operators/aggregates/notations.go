@@ -13,14 +13,18 @@ import (
 
 // notationsOf returns the aggregate that keeps the values of Spec.Notations. Its own result is never computed.
 func notationsOf(s Spec) Spec {
-	return Spec{Fn: collectSet.Name, Arg: s.Notations, Filter: s.Filter, FilterText: s.FilterText, Text: s.Text}
+	n := Spec{Fn: collectSet.Name, Filter: s.Filter, FilterText: s.FilterText, Text: s.Text, placement: s.placement}
+	if !s.removed {
+		n.Arg = s.Notations
+	}
+	return n
 }
 
 // withNotations returns a copy of specs that is followed by the aggregates for their notations.
 func withNotations(specs []Spec) []Spec {
 	all := slices.Clone(specs)
 	for i, s := range specs {
-		if fn := Named(s.Fn); fn != nil && fn.notated {
+		if fn := Named(s.Fn); fn != nil && fn.notated && !s.removed {
 			all[i].Notations, all[i].By = s.By, nil
 		}
 		if all[i].Notations != nil {
@@ -54,8 +58,8 @@ func (a *accumulator) leastFrom(parts []Partial) func(from []byte) []byte {
 // WriteKeys replaces the keys of a group by the results of the aggregates with Spec.OfKey. keys begins with their
 // columns.
 func (l *List) WriteKeys(keys []codecs.Column, row int, parts []Partial) {
-	for i := l.results; i < len(l.all) && l.all[i].ofKey > 0; i++ {
-		if v, err := l.Result(i, parts); err == nil && !v.IsNull() {
+	for _, i := range l.ofKeys {
+		if v, err := l.resultOf(&l.all[i], parts); err == nil && !v.IsNull() {
 			keys[l.all[i].ofKey-1].Set(row, v)
 		}
 	}

@@ -101,7 +101,7 @@ func (l *List) Prepare(p *Prepared, b *dataflow.Batch) {
 		return
 	}
 	for i := range l.all {
-		if a := &l.all[i]; p.evaluated || a.sameHashes == i {
+		if a := &l.all[i]; !a.removed && (p.evaluated || a.sameHashes == i) {
 			values, _ := p.columns(a, b)
 			if a.isSketch() {
 				p.hash(&p.inputs[i], values, b)

@@ -14,6 +14,9 @@ import (
 // Numbers are uvarints unless stated otherwise. Words are 8 bytes, little endian. A value is the byte of its kind, then
 // a word for Bool, Int, Uint and Float, or length and text for the others; kind Missing stands alone. An Int or Float
 // that keeps its notation has the byte 11 in front, length and text behind.
+//
+// The accumulators that an edit has added follow a byte, which is 1 if the slot had rows before that edit, and
+// otherwise 0. An entry that was written before the edit ends where that byte would be. See places.go.
 
 // Append encodes the partial results of a slot.
 func (l *List) Append(dst []byte, p *Groups, slot uint32) []byte {
@@ -21,7 +24,14 @@ func (l *List) Append(dst []byte, p *Groups, slot uint32) []byte {
 		l.separateUniques(p, slot)
 	}
 	for i := range l.all {
-		if a := &l.all[i]; a.bag != nil {
+		a := &l.all[i]
+		if a.opensEdit {
+			dst = append(dst, 0)
+			if l.hasMissed(p.Partial(slot, 0), a.edit) {
+				dst[len(dst)-1] = 1
+			}
+		}
+		if a.bag != nil {
 			dst = a.appendBag(dst, p.bag(slot, a.bagAt))
 		} else {
 			dst = a.words.append(dst, p, a.of(p, slot))
@@ -53,8 +63,19 @@ func (l *List) Restore(src []byte, p *Groups, slot uint32) error {
 }
 
 func (l *List) restore(r *reader, p *Groups, slot uint32) {
+	if l.marksMissed {
+		*l.missed(p, slot) = 0
+	}
 	for i := range l.all {
-		if a := &l.all[i]; a.bag != nil {
+		a := &l.all[i]
+		if a.opensEdit && len(r.Src) == 0 {
+			l.noteMissed(p, slot, uint64(a.edit))
+			return
+		}
+		if a.opensEdit && r.Byte() != 0 {
+			l.noteMissed(p, slot, uint64(a.edit))
+		}
+		if a.bag != nil {
 			a.restoreBag(r, p, slot)
 		} else {
 			a.words.restore(r, p, a.of(p, slot))

@@ -19,8 +19,9 @@ type Stored struct {
 	sets *sets
 }
 
-// NewStored takes over a list.
+// NewStored takes over a list. An aggregate that an edit has added then counts the rows since that edit.
 func NewStored(l *List) *Stored {
+	l.marksMissed = false
 	s := &Stored{l, &sets{setSpaces: &setSpaces{members: keyed.NewMultimap()}}}
 	for _, space := range s.Spaces() {
 		space.GroupByFirstByte()
@@ -119,13 +120,14 @@ func (a *accumulator) encodeBag(dst []byte, b *bag) []byte {
 	return a.bag.append(append(dst, bagWhole), b)
 }
 
-// Decode reads what Encode has appended into an empty slot, and returns the rest of src.
-func (s *Stored) Decode(src []byte, p Partial, common bool) (rest []byte, err error) {
+// Decode reads what Encode has appended into an empty slot, and returns the rest of src. edit is what Edit returned for
+// the list that has encoded it.
+func (s *Stored) Decode(src []byte, p Partial, common bool, edit int) (rest []byte, err error) {
 	r := &s.sets.reader
 	*r = readerOf(src)
 	for i := range s.all {
 		switch a := &s.all[i]; {
-		case a.common != common:
+		case a.common != common, a.edit > edit:
 		case a.bag == nil:
 			a.words.restore(r, p.Groups, p.words(a))
 		case len(r.Src) > 0 && r.Src[0] == bagSet:

@@ -290,7 +290,7 @@ func TestUniquesOfStoredGroups(t *testing.T) {
 	decode := func(entry []byte) (Partial, error) {
 		p := stored.NewCommon()
 		slot := p.Partial(p.AddSlot(0), 0)
-		_, err := stored.Decode(entry, slot, true)
+		_, err := stored.Decode(entry, slot, true, 0)
 		return slot, err
 	}
 	tally := append(appendSized([]byte{bagWhole, 1}, codecs.AppendKey(nil, codecs.IntValue(300))), 7)

@@ -82,8 +82,12 @@ func (o *owner) admit(value []byte) {
 	o.groups = slices.Grow(o.groups, 1)[:n+1]
 	g := &o.groups[n]
 	*g = group{session: session{common: o.heads.Partial(uint32(n), 0), parts: g.parts[:0]}}
-	if len(value) > 0 {
-		o.decodeGroup(g, value)
+	if len(value) == 0 {
+		return
+	}
+	if edit := o.decodeGroup(g, value); edit < o.List.Edit() && g.earlier > 0 {
+		o.renewEarlier(o.heads.Key(uint32(n)), edit)
+		o.touch(uint32(n))
 	}
 }
 

@@ -14,13 +14,14 @@ import (
 // see entry.AppendTime. Numbers in values are varints. Fields in brackets only exist with a time to live.
 //
 //	          key         member             value
-//	entries   group key                      u8 shown, [number of earlier sessions, end], the newest session
+//	entries   group key                      u8 flags, [number of earlier sessions, end], the newest session
 //	earlier   group key   end                a session that is not the newest of its group
 //	timers    empty       time, group key    further timers, see timers.go and ends.go
 //	starts    key group   start, group key   empty; one for each session, if Config.Starts is set
 //	pending   group key                      empty; the group has changes that have not been emitted
 //	emitted   empty                          Config.Output, if the rows of all groups have been emitted with it
 //
+//	flags     shown in the lowest bit; in the others, aggregates.List.Edit when the group's sessions were written
 //	session   the common accumulators, and each part
 //	part      source, [first, last - first], the ordered accumulators
 type spaces struct {
@@ -39,9 +40,9 @@ func (a *Aggregate) Spaces() []*keyed.Space {
 }
 
 func (o *owner) appendGroup(dst []byte, g *group) []byte {
-	dst = append(dst, 0)
+	dst = append(dst, byte(o.List.Edit()<<1))
 	if g.shown {
-		dst[len(dst)-1] = 1
+		dst[len(dst)-1] |= 1
 	}
 	if o.ttl > 0 {
 		dst = appendTime(binary.AppendUvarint(dst, g.earlier), g.end)
@@ -49,13 +50,32 @@ func (o *owner) appendGroup(dst []byte, g *group) []byte {
 	return o.appendSession(dst, &g.session)
 }
 
-func (o *owner) decodeGroup(g *group, value []byte) {
+// decodeGroup fills an empty group, and returns the edit with which its sessions were written.
+func (o *owner) decodeGroup(g *group, value []byte) (edit int) {
 	r := entry.Reader{Src: value}
-	g.exists, g.size, g.shown = true, uint32(len(value)), r.Byte() == 1
+	flags := r.Byte()
+	g.exists, g.size, g.shown, edit = true, uint32(len(value)), flags&1 == 1, int(flags>>1)
 	if o.ttl > 0 {
 		g.earlier, _ = r.Uvarint(), readTime(&r)
 	}
-	o.decodeSession(&g.session, &r)
+	o.decodeSession(&g.session, &r, edit)
+	return edit
+}
+
+// renewEarlier writes the earlier sessions of a group again, with the places that were added after an edit. They do not
+// note their own edit, so the entry of the group has to be written in the same flush.
+func (o *owner) renewEarlier(key []byte, edit int) {
+	for s := o.earlierAfter(key, dataflow.MinTime, edit); s != nil; {
+		end := s.end
+		if o.err != nil {
+			o.free(s)
+			return
+		}
+		o.deleteEarlier(key, s)
+		o.putEarlier(key, s)
+		o.free(s)
+		s = o.earlierAfter(key, end, edit)
+	}
 }
 
 // endOfOnlySession reads the entry of a group with a time to live. only is false unless the group has one session.
@@ -80,13 +100,14 @@ func (o *owner) appendSession(dst []byte, s *session) []byte {
 	return dst
 }
 
-// decodeSession fills an empty session. It sets o.err if the entry is damaged.
-func (o *owner) decodeSession(s *session, r *entry.Reader) {
+// decodeSession fills an empty session from an entry that was written with the given edit. It sets o.err if the entry
+// is damaged.
+func (o *owner) decodeSession(s *session, r *entry.Reader, edit int) {
 	if o.ttl > 0 {
 		s.start, s.end = dataflow.MaxTime, dataflow.MinTime
 	}
 	var err error
-	r.Src, err = o.stored.Decode(r.Src, s.common, true)
+	r.Src, err = o.stored.Decode(r.Src, s.common, true, edit)
 	for len(r.Src) > 0 && !r.Bad {
 		p := o.newPart(uint32(r.Uvarint()), 0, 0)
 		if o.ttl > 0 {
@@ -96,10 +117,13 @@ func (o *owner) decodeSession(s *session, r *entry.Reader) {
 		}
 		s.parts = append(s.parts, p)
 		if o.ordered {
-			r.Src, err = o.stored.Decode(r.Src, o.slotOf(&p), false)
+			r.Src, err = o.stored.Decode(r.Src, o.slotOf(&p), false, edit)
 		}
 	}
-	if r.Bad || err != nil || len(s.parts) == 0 && (o.ordered || o.ttl > 0) {
+	if len(s.parts) == 0 && o.ordered && o.ttl == 0 && edit < o.List.Edit() { // all ordered accumulators are newer
+		s.parts = append(s.parts, o.newPart(0, 0, 0))
+	}
+	if r.Bad || err != nil || edit > o.List.Edit() || len(s.parts) == 0 && (o.ordered || o.ttl > 0) {
 		o.err = fmt.Errorf("the state of a group: %w", entry.ErrDamaged)
 	}
 }
@@ -138,14 +162,21 @@ func (o *owner) deleteEarlier(key []byte, s *session) { o.earlier.Delete(key, o.
 // findEarlier returns the first earlier session of a group that overlaps the times [from, to), nil if there is none.
 // The caller has to free it.
 func (o *owner) findEarlier(key []byte, from, to dataflow.Time) *session {
-	for _, value := range o.earlier.Scan(key, o.timed(from+1, nil)) {
-		s := o.newSession()
-		o.decodeSession(s, &entry.Reader{Src: value})
-		if s.start < to {
-			return s
-		}
+	s := o.earlierAfter(key, from, o.List.Edit())
+	if s != nil && s.start >= to {
 		o.free(s)
-		break
+		return nil
+	}
+	return s
+}
+
+// earlierAfter returns the first earlier session of a group that ends after t, nil if there is none. edit is that with
+// which it was written. The caller has to free it.
+func (o *owner) earlierAfter(key []byte, t dataflow.Time, edit int) *session {
+	for _, value := range o.earlier.Scan(key, o.timed(t+1, nil)) {
+		s := o.newSession()
+		o.decodeSession(s, &entry.Reader{Src: value}, edit)
+		return s
 	}
 	return nil
 }

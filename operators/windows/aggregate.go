@@ -102,7 +102,7 @@ func New(c Config) (*Aggregate, error) {
 		owners: make([]*owner, 1), segments: map[pane]*segment{}, roomy: oversized{},
 		progress: progress{closed: dataflow.MinTime, end: dataflow.MinTime}, output: c.Output,
 	}
-	a.disk.init(c.Changes || !list.JoinsExactly())
+	a.disk.init(c.Changes || !list.JoinsExactly(), c.Changes || !list.JoinedExactlyAtFirst())
 	a.disk.values = aggregates.NewSpilledValues(list)
 	a.Changes, a.LongKeys = c.Changes, c.Transient
 	if a.Changes && c.Having != nil {

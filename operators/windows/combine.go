@@ -39,7 +39,7 @@ func (a *Aggregate) noteRun(s *segment) {
 	if d.joinedBytes > d.readBytes/4*3 {
 		most *= rareFactor
 	}
-	isDue := !a.disk.readsBack && d.added >= combinedRuns && d.addedBytes >= most
+	isDue := !d.readsBack && d.added >= combinedRuns && d.addedBytes >= most
 	if isDue && !slices.Contains(a.disk.overdue, s) {
 		a.disk.overdue = append(a.disk.overdue, s)
 	}

@@ -94,7 +94,7 @@ func (a *Aggregate) hasGroupsToReadBack(of pane) bool {
 		return false
 	}
 	s := a.segments[of]
-	return s != nil && s.spilled != nil
+	return s != nil && s.spilled != nil && s.spilled.readsBack
 }
 
 // readBackOverlapping reads back the partials that the changed groups have in the other panes of their windows.

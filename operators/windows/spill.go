@@ -20,6 +20,7 @@ import (
 //
 // That is not possible if an aggregate rounds when partials are merged, or if the current rows of groups are emitted.
 // Then each group is a block of its own, and is read back before it gets another row, see readback.go.
+// An edit may add such an aggregate. The panes that have runs then keep them, because their groups cannot be read back.
 //
 // Either way, a large group first gives its values to aggregates.SpilledValues, where they stay until its pane ends.
 //
@@ -49,7 +50,8 @@ type disk struct {
 	marks   keyed.Map    // see grouping.Shown.Spill
 	values  *aggregates.SpilledValues
 
-	readsBack bool
+	readsBack bool          // for panes that begin to spill
+	atFirst   bool          // readsBack before any edit of the aggregates
 	changes   *blocks.Queue // of pending
 	panes     int           // how many segments have spilled
 	// largest is the memory of the largest group that has been read back since the last spill. It would be read back
@@ -69,6 +71,8 @@ type spilled struct {
 	runs   uint32 // the number of the next run
 	output uint64 // Config.Output with which the rows of the groups have been emitted
 
+	readsBack bool // each group is a block of its own; otherwise the list has runs
+
 	added       int    // runs since they were last combined
 	addedBytes  int64  // their size
 	readBytes   int64  // the size of the runs before they were last combined
@@ -76,9 +80,9 @@ type spilled struct {
 	from        []byte // the key at which combining or listing the stale groups goes on; nil = the first
 }
 
-func (d *disk) init(readsBack bool) {
+func (d *disk) init(readsBack, atFirst bool) {
 	// The format does not depend on readsBack, because a run without changes looks into the open windows of any query.
-	d.groups, d.pending, d.readsBack = blocks.NewIndexedLists(), blocks.NewLists(), readsBack
+	d.groups, d.pending, d.readsBack, d.atFirst = blocks.NewIndexedLists(), blocks.NewLists(), readsBack, atFirst
 	if !readsBack {
 		d.groups.Space().DoNotCache()
 	}
@@ -154,7 +158,7 @@ func (a *Aggregate) Spill() {
 // markSpilled records that a segment has groups on disk.
 func (a *Aggregate) markSpilled(s *segment) {
 	if s.spilled == nil {
-		s.spilled = &spilled{output: a.output}
+		s.spilled = &spilled{output: a.output, readsBack: a.disk.readsBack}
 		a.disk.panes++
 	}
 	s.persisted = true
@@ -167,7 +171,7 @@ func (a *Aggregate) writeRun(s *segment, bagLimit int64) {
 	defer e.finish()
 	queue := a.disk.groups.Queue(list)
 	add, run := queue.Add, s.spilled.runs
-	if a.disk.readsBack {
+	if s.spilled.readsBack {
 		add, run = func(key, value []byte) { a.disk.groups.Put(list, key, value) }, 0
 	}
 	var name, group []byte

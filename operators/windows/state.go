@@ -27,6 +27,7 @@ import (
 //	          only deletions are written: they delete all panes with this first and last
 //	spilled   key    as that of the segment, with 'd' in place of 's'
 //	          value  the number of the next run, u32, and Config.Output, u64; see spill.go
+//	                 The byte 1 follows if the groups are read back only because of an aggregate that an edit has added.
 //	progress  key    +-----+
 //	                 | 'w' |
 //	                 +-----+
@@ -48,6 +49,7 @@ const (
 	spilledEntry  = 'd'
 	progressEntry = 'w'
 	stateKeyBytes = 2 + 1 + 8 + 8 + 4 // with the prefix of dataflow
+	spilledBytes  = 4 + 8             // of the value of a spilledEntry, without its optional byte
 )
 
 func appendPane(dst []byte, kind byte, of pane) []byte {
@@ -65,7 +67,7 @@ func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
 		w.Parts(a.Workers(), len(a.owners), int(a.ChangedBytes()/(2*stateKeyBytes)), a.writeChanges)
 	}
 	for s := range a.disk.unsaved {
-		writeSpilled(w, s)
+		a.writeSpilled(w, s)
 	}
 	clear(a.disk.unsaved)
 	a.Shown.Snapshot(w)
@@ -84,9 +86,12 @@ func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
 }
 
 // writeSpilled writes what a segment knows of its groups on disk, if it has any.
-func writeSpilled(w *dataflow.StateWriter, s *segment) {
+func (a *Aggregate) writeSpilled(w *dataflow.StateWriter, s *segment) {
 	if d := s.spilled; d != nil {
 		value := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(nil, d.runs), d.output)
+		if d.readsBack && !a.disk.atFirst {
+			value = append(value, 1)
+		}
 		w.Put(0, appendPane(nil, spilledEntry, s.pane), value)
 	}
 }
@@ -178,7 +183,7 @@ func (a *Aggregate) rewriteSegment(w *dataflow.StateWriter, of *segment) (done b
 	at := &a.rewrite
 	if at.of != of {
 		*at = rewrite{running: true, of: of}
-		writeSpilled(w, of)
+		a.writeSpilled(w, of)
 	}
 	e := &a.Encoder
 	for _, p := range of.parts[of.search(at.owner, at.source):] {
@@ -217,7 +222,7 @@ func (a *Aggregate) Restore(e dataflow.StateEntry) error {
 			a.drop(s)
 		}
 		return nil
-	case e.Key[0] == spilledEntry && len(rest) == 0 && len(e.Value) == 4+8:
+	case e.Key[0] == spilledEntry && len(rest) == 0 && (len(e.Value) == spilledBytes || len(e.Value) == spilledBytes+1):
 		a.restoreSpilled(of, e.Value)
 		return nil
 	case e.Key[0] == paneEntry && len(rest) >= 4 && !e.Deleted:
@@ -236,6 +241,7 @@ func (a *Aggregate) restoreSpilled(of pane, value []byte) {
 	a.markSpilled(s)
 	d := s.spilled
 	d.runs, d.output = binary.BigEndian.Uint32(value), binary.BigEndian.Uint64(value[4:])
+	d.readsBack = a.disk.atFirst || len(value) > spilledBytes
 	d.added = int(d.runs % combinedRuns) // so that runs are combined however often the job restarts
 	a.disk.stale = slices.DeleteFunc(a.disk.stale, func(other *segment) bool { return other == s })
 	if a.Changes && d.output != a.output {

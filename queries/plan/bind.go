@@ -32,7 +32,7 @@ func (n Names) bindSources(ctx context.Context, q *Query) *sourcebind.Binding {
 		Existing: n.Existing, Settings: expr.Settings{Legacy: n.Rules}, KeySchemas: n.KeySchemas, KeySubjects: n.KeySubjects,
 		Details: sinkbind.DetailUse(n.SinkKinds, q, n.Details), UnpackAny: n.unpacksAny,
 		NamedFields:    sync.OnceValue(func() map[string][]codecs.Path { return n.namedFields(ctx, q) }),
-		DescribesTable: n.describesTable, Request: n.request, AllVersions: n.AllVersions,
+		DescribesTable: n.describesTable, Request: n.request, AllVersions: n.AllVersions, Added: n.Places.isAdded,
 	}, q)
 }
 

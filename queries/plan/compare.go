@@ -28,6 +28,7 @@ func (s *stage) compat() *statecompat.Stage {
 		Stored: s.storedColumns(), HasJoin: s.join != nil, OrderedJoins: s.names.OrderedJoins,
 		AsksForEarlyPairs: slices.ContainsFunc(s.joins(), func(j *joinStep) bool { return j.Early }),
 	}
+	d.Groups = s.grouping()
 	for _, step := range s.steps {
 		d.Steps = append(d.Steps, s.nodesOf(step)...)
 	}

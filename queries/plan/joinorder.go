@@ -135,19 +135,20 @@ func (p *Plan) arrivalNotices() (notices spec.Warnings) {
 // needsNoOrder reports whether the results of the stage are independent of the order of joined rows within a window,
 // see joins.Config.Unordered. The window then has the same dead letters, though perhaps in another order.
 //
-// An edit that keeps the state cannot change the answer, because it can change neither the windows nor the aggregates.
-func (j *joinStep) needsNoOrder(b *builder) bool {
+// An edit that keeps the state cannot change the answer, see statecompat.Grouping.LacksTimes.
+func (j *joinStep) needsNoOrder(s *stage) bool {
 	if j.TumblingMs == 0 {
 		return false
 	}
 	if j.Once || j.Type.Filters() && j.filter != nil {
 		return false // the order decides which row matches first, and which failing pair becomes the dead letter
 	}
-	for _, next := range b.stage.steps[slices.Index(b.stage.steps, step(j))+1:] {
+	for _, next := range s.steps[slices.Index(s.steps, step(j))+1:] {
 		switch next := next.(type) {
 		case *filter, *lookup:
 		case *groupStep:
-			list, err := aggregates.Compile(next.specs(b)) // groupStep.build reports the error
+			specs, _ := next.specs(s, s.layout) // groupStep.build reports the errors
+			list, err := aggregates.Compile(specs)
 			return err == nil && list.InAnyOrder() && j.fitsPanesOf(next.Window)
 		default:
 			return false

@@ -85,7 +85,7 @@ func TestJoinNeedsNoOrder(t *testing.T) {
 		p := planOf(t, specTopics{}, fmt.Sprintf(`{"name":"q","join":{"left":%s,"right":%s,"on":[["k","k"]],%s},%s}`,
 			side, side, c.join, c.reader))
 		s := p.last()
-		if got := s.joins()[0].needsNoOrder(&builder{plan: p, stage: s, layout: s.layout}); got != c.want {
+		if got := s.joins()[0].needsNoOrder(s); got != c.want {
 			t.Errorf("a join with %s, then %s: %v, want %v", c.join, c.reader, got, c.want)
 		}
 	}

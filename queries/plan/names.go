@@ -49,6 +49,8 @@ type Names struct {
 	// numbers, and Plan.Build fails if they would store different rows. With nil, they are numbered by their position in
 	// the graph.
 	StatefulNodes []statecompat.StatefulNode
+	// Places is what Plan.Places returned for the last edit of the query.
+	Places Places
 	// SchemasOf limits the schemas of all formats: see codecs.FormatSpec.
 	SchemasOf []string
 	// SinkKinds parses the field "sink". It is required if the spec may have one.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/internal/howto"
@@ -32,6 +31,9 @@ func (s *stage) statefulNode(of step) statecompat.StatefulNode {
 		n.Columns = s.ungroupedColumns()[:len(of.inputNames(s))+len(of.calls)]
 	case *groupStep:
 		n.Columns = s.groupedNames()
+		if p := s.places(); p != nil {
+			n.Columns = p.Columns
+		}
 	case *stageOutput:
 		n.ID, n.Columns = s.id(stepRows), of.storedNames()
 	case *topStep:
@@ -147,7 +149,14 @@ func (p *Plan) checkSize() spec.Problems {
 // is exact, and fails if the total does not fit in 64 bits. p.stored must be set.
 func (p *Plan) keepIntegerSums() {
 	p.eachAggregate(func(s *stage, of step, column string, a *expr.Aggregate) {
-		if a.Fn != "numeric_sum" || a.Arg.Type().Kinds.Has(codecs.Decimal) {
+		if !isWidenedSum(a) {
+			return
+		}
+		if g, is := of.(*groupStep); is && s.places() != nil {
+			i := slices.Index(g.names, column) - len(g.keys)
+			if s.places().Function(i) == "sum" {
+				a.Fn = "sum"
+			}
 			return
 		}
 		n := s.statefulNode(of)

@@ -152,7 +152,10 @@ func (g *groupStep) operator(
 			types[i] = t
 		}
 	}
-	specs := g.specs(b)
+	specs, err := g.specs(b.stage, b.layout)
+	if err != nil {
+		return nil, b.plan.Misfit(err)
+	}
 	var having dataflow.Expr
 	if g.having != nil { // it reads grouped rows
 		having = g.having.Filter()
@@ -182,21 +185,24 @@ func (g *groupStep) operator(
 }
 
 // specs returns all aggregates that are computed for a group. They refer to positions in the ungrouped rows.
-func (g *groupStep) specs(b *builder) []aggregates.Spec {
+func (g *groupStep) specs(s *stage, l layout) ([]aggregates.Spec, error) {
 	specs := make([]aggregates.Spec, len(g.aggregates))
 	for i, a := range g.aggregates {
-		a.Arg, a.By, a.Filter = b.layout.expr(a.Arg), b.layout.expr(a.By), b.layout.expr(a.Filter)
+		a.Arg, a.By, a.Filter = l.expr(a.Arg), l.expr(a.By), l.expr(a.Filter)
 		specs[i] = a.Spec()
-		specs[i].ShortQuotient = b.plan.Legacy.ShortQuotients
+		specs[i].ShortQuotient = s.names.ShortQuotients
 	}
-	return append(specs, g.writtenKeys(b.layout)...)
+	return s.inPlaces(append(specs, g.writtenKeys(l)...))
 }
 
-// outputHash hashes the parts of the output of a grouped row that an edit can change: "select" and "top".
+// outputHash hashes the parts of the output of a grouped row that an edit can change.
 func (in *stage) outputHash() uint64 {
 	var text []byte
 	for _, s := range in.selects {
 		text = fmt.Appendf(text, "%q = %s\n", s.Name, s.Expr)
+	}
+	if p := in.places(); p != nil {
+		text = fmt.Appendf(text, "%q in %d\n", in.groupedNames(), p.Aggregates)
 	}
 	if top := in.ranked; top != nil {
 		text = append(text, top.title()...)

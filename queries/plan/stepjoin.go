@@ -222,7 +222,7 @@ func (j *joinStep) operator(b *builder) dataflow.Operator {
 		c.Reach = joins.Windows(calendarOperator(j.Calendar, j.TumblingMs), j.TumblingMs)
 	}
 	c.OnArrival = j.onArrival && b.plan.PairsOnArrival
-	c.Unordered = !c.OnArrival && j.needsNoOrder(b)
+	c.Unordered = !c.OnArrival && j.needsNoOrder(b.stage)
 	c.Counts = !p.names.OrderedJoins && !b.plan.once
 	left, right := partitions[i].Partitions, partitions[i+1].Partitions
 	c.Once, c.Table, c.Behind, c.RightBehind = j.Once, j.Table, i > 0 || left.Count == 0, right.Count == 0

@@ -24,6 +24,10 @@ type Call struct {
 	Function expr.Aggregate
 	Scope    Expr // has no tree, but the Inputs of all expressions in Function
 	OfKey    bool // it only keeps how a key of the group is written, such as 1.50 for 1.5
+	Implied  bool // the planner needs it, although the query does not name it
+	Nullable bool // its result may be null, whatever the function returns
+	// Whole is the same for the calls that form one aggregate of SQL and belong to no other one. Otherwise it is 0.
+	Whole int
 }
 
 func (Aggregate) facts() Facts { return Facts{Combines: true} }
@@ -44,6 +48,7 @@ func (a Aggregate) derive(inputs []*Node) Properties {
 	}
 	p.Key = slices.Clone(p.Columns)
 	for _, c := range a.Calls {
+		c.nullable = c.Nullable
 		add(c.Column, in.computed(c.Function.Type(), c.Function.Kinds(), c.Function.Arg.Field()))
 	}
 	if p.Windowed {

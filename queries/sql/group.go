@@ -84,7 +84,11 @@ func (l *level) aggregate(name string, f *ast.FuncCall) *scalar.Expr {
 	if owner != l && len(l.deferred) > placeholders {
 		at.unsupported("a subquery in an aggregate of an outer query", "Compute the aggregate in the outer query.")
 	}
-	return l.AddAggregate(&owner.grouping.calls, callAggregate(call, owner.inputOrder, at))
+	resolved := callAggregate(call, owner.inputOrder, at)
+	if l.SeparateParts {
+		return l.AddSeparately(&owner.grouping.calls, resolved)
+	}
+	return l.AddAggregate(&owner.grouping.calls, resolved)
 }
 
 func (l *level) aggregateCall(name string, f *ast.FuncCall) scalar.AggregateCall {

@@ -69,6 +69,9 @@ type Options struct {
 	Subscribes bool // subscribe() is allowed
 	// UniqueBy names outputs that the caller knows to be unique together. They become the key of the rows.
 	UniqueBy []string
+	// SeparateParts keeps aggregates such as avg from sharing their sum or count with other aggregates. It is set once
+	// the aggregates of a query have been edited, because they may then have counted different rows.
+	SeparateParts bool
 
 	stored *viewText // in a binder, that of the view which is being bound
 }

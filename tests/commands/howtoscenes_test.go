@@ -1,6 +1,10 @@
 package commands
 
-import "leat/internal/howto"
+import (
+	"strings"
+
+	"leat/internal/howto"
+)
 
 func createCommand(spec string) string { return "echo '" + spec + "' | leat query create -f -" }
 
@@ -30,7 +34,8 @@ var queryScenes = []adviceScene{
 	{advice: howto.EditQuery, names: "totals", body: totalsSpec(summed + `,"filter":"a > 2"`),
 		check: "leat query plan totals", want: "a > 2"},
 	{advice: howto.RebuildWithSpec, names: "totals", call: createCall, command: createSpec,
-		body: totalsSpec(`"aggregate":{"total":"count()"}`), check: totalsView, want: "x,1"},
+		body:  strings.Replace(totalsSpec(`"aggregate":{"total":"count()"}`), `["k"]`, `["k","a"]`, 1),
+		check: totalsView, want: "x,7,1"},
 	{advice: howto.RebuildWithSpec, names: "totals", call: "PUT /queries/totals?state=keep",
 		command: "leat query edit totals -f SPEC.json", body: totalsSpec(summed), check: totalsView, want: "x,7"},
 	{advice: howto.MoveQuery, names: "totals 1", body: totalsSpec(`"aggregate":{"total":"sum(2 * a)"}`),

@@ -78,7 +78,6 @@ func TestSemantics13EditRefused(t *testing.T) {
 		m.create(liveSpec)
 		for _, c := range []struct{ old, replacement, pointer string }{
 			{`"tumbling":10`, `"tumbling":20`, "/window"},
-			{`"count()"`, `"count(t)"`, "/aggregate"},
 			{`["k"]`, `["t"]`, "/group_by"},
 			{`"event_time":"t"`, `"event_time":"u"`, "/source"},
 			{`"group_by"`, `"emit":"changes","group_by"`, "/emit"},

@@ -217,12 +217,19 @@ func TestEditOfSQLWithWindows(t *testing.T) {
 		if got := fmt.Sprint(s.status("q").SQL); got != outline {
 			t.Errorf("the status has %s", got)
 		}
-		for _, other := range []string{windows("min(v)", "v > 1"), windows("max(id)", "v > 1"), windows("max(v + 1)", "v > 1")} {
-			wantFault(t, s.send(s.Changes.Edit, other), codeIncompatible, nil, "/sql")
-		}
+		wider := strings.Replace(windows("max(v)", "v > 1"), "10s", "20s", 1)
+		wantFault(t, s.send(s.Changes.Edit, wider), codeIncompatible, nil, "/sql")
 		s.check(s.send(s.Changes.Edit, windows("2 * max(v)", "v < 50")))
 		s.produce("orders", `{"k":"a","v":2,"t":10500}`, `{"k":"a","v":99,"t":1}`, `{"k":"a","v":30,"t":1}`, `{"v":2,"t":12000}`)
 		s.wantRows("q", fmt.Sprintf(row, 60))
+		for _, other := range []string{"min(v)", "max(id)", "max(v + 1)"} { // another call, so its value is unknown
+			s.check(s.send(s.Changes.Edit, windows(other, "v < 50")))
+			settle()
+			open, err = s.Previews.OpenWindows(t.Context(), "q", 10)
+			if err != nil || strings.Count(fmt.Sprintf("%s", open.Rows), `"v":null`) != 2 {
+				t.Errorf("with %s, the open windows are %s, %v", other, open.Rows, err)
+			}
+		}
 
 		const joined = "SELECT count(*) AS n FROM orders a JOIN orders b USING (id) WHERE a.v > "
 		s.create(sqlSpec("j", joined+"1"))

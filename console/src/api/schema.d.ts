@@ -2034,6 +2034,9 @@ export interface components {
                 state_from: number;
                 state_log_bytes: number;
             };
+            counts_since_ms?: {
+                [key: string]: number;
+            };
             created_ms: number;
             dead_letter_bytes: number;
             error?: string;

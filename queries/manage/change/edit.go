@@ -141,7 +141,7 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
 	names.SQLTables = s.compiler.editedTables(ctx, names, q, text)
 	compile := func(names plan.Names) (*plan.Plan, error) {
-		p, _, problems := names.WithLaterPins(e.LaterFormats).Compile(ctx, text)
+		p, problems := names.WithLaterPins(e.LaterFormats).CompileEdit(ctx, text, old, s.clock.Now().UnixMilli())
 		if len(problems) > 0 {
 			return nil, problems.Fault()
 		}
@@ -172,7 +172,7 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 		return err
 	}
 	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()
-	e.Reads, e.Tables = next.Reads(), next.SourceTables()
+	e.Reads, e.Tables, e.Places = next.Reads(), next.SourceTables(), next.Places()
 	if e.FirstDelays == nil && !slices.Equal(old.Delays(), next.Delays()) {
 		e.FirstDelays = old.Delays()
 	}

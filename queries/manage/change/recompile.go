@@ -60,7 +60,7 @@ func (c *compiler) recompile(
 	if tableDefs != q.SQL { // a redefined view may read upstream queries that q did not read before
 		names.Others = pinnedResolver{newVersion.Reads, c.resolver(ctx)}
 	}
-	newVersion.Formats, newVersion.Zones, newVersion.StatefulNodes = nil, nil, nil
+	newVersion.Formats, newVersion.Zones, newVersion.StatefulNodes, newVersion.Places = nil, nil, nil, nil
 	names.SQLTables = tableDefs.Renewed(c.tables.Resolver(ctx, names))
 	// Default to the old table definitions. If the SQL no longer compiles, newVersion keeps these stale definitions, and
 	// its job detects that the tables have changed.

@@ -79,6 +79,9 @@ type Status struct {
 	// ResultsFrom is the offset of the first result of the current version, if a rebuild has replaced an earlier
 	// version.
 	ResultsFrom log.Offset `json:"results_from,omitempty"`
+	// CountsSince has the fields whose aggregates were added by an edit, with the time of that edit in milliseconds. They
+	// lack the records that the query had processed until then.
+	CountsSince map[string]int64 `json:"counts_since_ms,omitempty"`
 	// Rebuild is the status of the version that is being built to replace this one, or nil.
 	Rebuild *Status `json:"rebuild,omitempty"`
 
@@ -256,7 +259,7 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 		Name: q.Name, State: runner.StateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
 		Table:   q.Parsed != nil && q.Parsed.Rows.OverTables(),
 		Changes: q.Parsed != nil && q.Parsed.Rows.Changes != relation.AppendOnly,
-		Text:    q.Text, Node: sr.config.Runner.NodeOf(q.Shard),
+		Text:    q.Text, Node: sr.config.Runner.NodeOf(q.Shard), CountsSince: q.Places.SinceMs(),
 	}
 	if q.Unreadable == nil {
 		s.Touched, s.SQL = authz.TouchedByQuery(q), sqlStatus(q.Parsed)

@@ -116,6 +116,9 @@ func (s stageEdit) ofField(e spec.Edit) Change {
 	case spec.SourceFilterEdit:
 		return s.ofSourceFilter()
 	}
+	if e.Member == "aggregate" || e.Member == "group_by" {
+		return s.ofGroups(e)
+	}
 	return s.ofMember(e.Member)
 }
 

@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/queries/plan/explain"
 	"leat/queries/plan/internal/sourcebind"
+	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 )
 
@@ -89,10 +90,13 @@ func (s stageEdit) ofStatement() Change {
 			editable = append(editable, step)
 		}
 	}
+	if groups := s.ofGroups(spec.Edit{}); groups.State == Kept && groups.NeedsFeature && s.sameWindow() {
+		c, editable = groups, append(editable, windowStep)
+	}
 	if !next.sameSteps(old, editable...) {
 		return other
 	}
-	c.Reshapes = !next.sameSteps(old, "filter", "having")
+	c.Reshapes = c.Reshapes || !next.sameSteps(old, "filter", "having")
 	return c
 }
 

@@ -37,7 +37,8 @@ type Stage struct {
 	Stored []string
 	// OutputInputs are the positions in Columns of the columns from which the stage computes its output.
 	OutputInputs      []int
-	Ranking           *Ranking // the stage's top-N operator; nil if there is none
+	Ranking           *Ranking  // the stage's top-N operator; nil if there is none
+	Groups            *Grouping // nil unless the stage has groups over a stream
 	HasJoin           bool
 	AsksForEarlyPairs bool // the spec asks a join to emit matches on arrival, without waiting for the watermark
 	OrderedJoins      bool // see legacy.Rules

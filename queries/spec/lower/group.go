@@ -25,6 +25,7 @@ var groupKind = kind{lower: func(b *binder, _ any) {
 		row.take(a.At, a.Name, "an aggregate")
 		call := relation.Call{Column: relation.NewColumn(a.Name), Function: b.aggregate(a, s, b.rows.OverTables())}
 		call.Function.Name, call.Scope = a.Name, s.Expr(nil, a.At)
+		call.Nullable = !q.Running() && b.isAdded(i)
 		op.Calls = append(op.Calls, call)
 	}
 	if w := q.RankedWindow(); w != nil {
@@ -38,6 +39,15 @@ var groupKind = kind{lower: func(b *binder, _ any) {
 		b.apply(relation.Filter{Condition: b.condition(b.rows, q.Having, "having")})
 	}
 }}
+
+// isAdded is Options.Added for an aggregate of the current stage.
+func (b *binder) isAdded(aggregate int) bool {
+	name := b.stage.Name
+	if b.stage.Query == b.root {
+		name = ""
+	}
+	return b.Added != nil && b.Added(name, aggregate)
+}
 
 // names reports members of a row that have the same name.
 type names struct {

@@ -98,7 +98,9 @@ func (c *Catalog) Planner() rules.Version { return rules.Version(c.planning.Plan
 
 // Options returns the options with which the statement of a continuous query has to be bound.
 func (c *Catalog) Options() sql.Options {
-	return sql.Options{Catalog: c, Planner: c.Planner(), UniqueBy: c.planning.UniqueBy}
+	return sql.Options{
+		Catalog: c, Planner: c.Planner(), UniqueBy: c.planning.UniqueBy, SeparateParts: c.planning.SeparateParts,
+	}
 }
 
 // Table implements sql.Catalog.

@@ -23,6 +23,8 @@ type Pins struct {
 type Planning struct {
 	Planner  int      `json:"planner"`             // sql.PlannerVersion
 	UniqueBy []string `json:"unique_by,omitempty"` // see sql.Options
+
+	SeparateParts bool `json:"separate_parts,omitempty"` // see sql.Options
 }
 
 // Over returns the tables of a resolver for statements that are planned in this way.

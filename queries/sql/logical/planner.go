@@ -162,6 +162,28 @@ func (p *Planner) AddAggregate(calls *[]Call, a *scalar.Aggregate) *scalar.Expr 
 	}))
 }
 
+// AddSeparately is like AddAggregate, but an aggregate with several parts shares them only with equal aggregates.
+func (p *Planner) AddSeparately(calls *[]Call, a *scalar.Aggregate) *scalar.Expr {
+	if len(a.Parts) == 1 {
+		return p.AddAggregate(calls, a)
+	}
+	own := scalar.Aggregate{Parts: slices.Clone(a.Parts), Result: a.Result}
+	for first := 0; ; { // the parts of an aggregate are neighbours, and Whole is 1 + the index of the first
+		p.Spend(len(own.Parts))
+		for i := range own.Parts {
+			own.Parts[i].Whole = first + 1
+		}
+		rest, n := (*calls)[first:], 0
+		for n < len(rest) && rest[n].Whole == first+1 {
+			n++
+		}
+		if len(rest) == 0 || slices.EqualFunc(rest[:n], own.Parts, Call.Equal) {
+			return p.AddAggregate(calls, &own)
+		}
+		first += max(1, n)
+	}
+}
+
 // AddCall is like AddAggregate for a function without options. Without arguments it is called with *.
 func (p *Planner) AddCall(calls *[]Call, name string, args ...*scalar.Expr) *scalar.Expr {
 	c := scalar.AggregateCall{Name: name, Args: args, Star: args == nil}

@@ -34,12 +34,14 @@ type Part struct {
 	Param           int64
 	Type            sqltype.Type // of its results, which need no Decode
 	Empty           codecs.Value // its result over no rows
+	// Whole identifies the one aggregate that the part belongs to. It is 0 for a part that aggregates may share.
+	Whole int
 }
 
 // Equal reports whether two parts are the same call.
 func (p Part) Equal(other Part) bool {
 	return p.Fn == other.Fn && p.Param == other.Param && p.Type == other.Type && p.Arg.Equal(other.Arg) &&
-		p.By.Equal(other.By) && p.Filter.Equal(other.Filter)
+		p.By.Equal(other.By) && p.Filter.Equal(other.Filter) && p.Whole == other.Whole
 }
 
 // Compile returns the part without a name. number is as for the function Compile.

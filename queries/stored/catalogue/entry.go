@@ -61,6 +61,8 @@ type Version struct {
 	// StatefulNodes lists its operators with state, see Plan.StatefulNodes. An edit does not change it. It is not written
 	// with legacy.Rules.PositionalState.
 	StatefulNodes []statecompat.StatefulNode `json:"stateful_nodes,omitempty"`
+	// Places says where the state has the aggregates, once an edit has changed them.
+	Places plan.Places `json:"places,omitempty"`
 	// StateNumbers is passed on as engine.Config.StateNumbers. It is set by the first edit of a version without
 	// StatefulNodes.
 	StateNumbers []int `json:"state_numbers,omitempty"`
@@ -114,7 +116,7 @@ func (v *Version) Semantics() plan.Semantics {
 func (v Version) WithSpecOf(other *Version) Version {
 	v.Spec, v.StateNumbers, v.Columns, v.Zones = other.Spec, other.StateNumbers, other.Columns, other.Zones
 	v.Reads, v.Tables, v.SQL, v.LaterFormats = other.Reads, other.Tables, other.SQL, other.LaterFormats
-	v.FirstDelays = other.FirstDelays
+	v.FirstDelays, v.Places = other.FirstDelays, other.Places
 	return v
 }
 

@@ -200,7 +200,7 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 		return nil, q.Unreadable
 	}
 	names.Topics, names.Formats, names.Pins, names.SchemasOf = c.topics, c.formats, q.Formats, q.SchemasOf
-	names.Columns, names.StatefulNodes, names.PresentRows = q.Columns, q.StatefulNodes, c
+	names.Columns, names.StatefulNodes, names.Places, names.PresentRows = q.Columns, q.StatefulNodes, q.Places, c
 	names.Existing, names.Semantics, names.SinkKinds = true, q.Semantics(), c.kinds
 	p, _, problems := names.WithLaterPins(q.LaterFormats).CompileSpec(ctx, q.Parsed)
 	if len(problems) > 0 {

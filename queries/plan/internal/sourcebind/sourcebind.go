@@ -39,6 +39,7 @@ type Config struct {
 	Pins, SchemasOf        []string
 	PresentTypes, Existing bool
 	AllVersions            bool
+	Added                  func(stage string, aggregate int) bool // see lower.Options
 
 	// What an existing query keeps. These fields come from plan.Semantics, which documents them.
 	Settings    expr.Settings
@@ -101,7 +102,8 @@ func (b *Binding) lower() {
 	b.topics, b.sources = b.parsed.Topics(), map[int]*topicSource{}
 	settings := b.Settings
 	settings.Rules = b.Zones
-	b.Query = b.parsed.WithTypes(lower.Options{Settings: settings, Catalog: b, Existing: b.Existing}, b.Reporter)
+	options := lower.Options{Settings: settings, Catalog: b, Existing: b.Existing, Added: b.Added}
+	b.Query = b.parsed.WithTypes(options, b.Reporter)
 }
 
 // topicSource is a Source while it is being bound, with its spec and the field types that expressions see.

@@ -40,6 +40,7 @@ func (s *stager) aggregate(op logical.Aggregate, r rows) rows {
 	for i, c := range op.Calls {
 		call := s.call(c, names.add(c.Fn))
 		call.OfKey = i >= asked && written != nil
+		call.Implied, call.Whole = i >= asked, c.Whole
 		a.Calls, r.values[c.Column.Column] = append(a.Calls, call), s.namedCell(call.Column, c.Column)
 	}
 	for _, k := range written {
