@@ -78,6 +78,9 @@ func (a *Aggregate) readSession(o *owner, key []byte, in *entry.Reader) (pinned 
 		return 0, err
 	}
 	s.touch(slot)
+	if a.Changes && a.disk.emitted != a.disk.output { // the walk over the stale keys will not find it
+		s.cells.Dirty.Add(slot)
+	}
 	return s.bytes() - before - a.disk.values.Spillable(s.cells.Partial(slot, 0)), nil
 }
 

@@ -23,7 +23,7 @@ import (
 //  1. The sessions of a key are either all in memory or all on disk.
 //  2. A key on disk has a timer at the end of its first session. It may also have obsolete timers from earlier spills.
 //  3. A key that has moved to disk with changes that have not been emitted is in the list of changes. Reading it back
-//     does not mark its sessions as changed. That happens when it leaves the list.
+//     does not mark its sessions as changed, except after an edit. That happens when it leaves the list.
 //
 // The spaces are:
 //

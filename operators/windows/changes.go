@@ -31,6 +31,11 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		return true, nil
 	}
 	r := &a.round
+	if len(a.disk.stale) > 0 { // before any round, which may read their groups back without emitting all of their rows
+		a.listStale()
+		dataflow.Worked(out)
+		return false, nil
+	}
 	if !r.begun {
 		a.postponeChanges()
 		if len(a.disk.postponed) > 0 {

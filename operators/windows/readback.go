@@ -120,15 +120,12 @@ func (a *Aggregate) readBackOverlapping() {
 // hasSpilledChanges reports whether groups on disk have changes that have not been emitted.
 func (a *Aggregate) hasSpilledChanges() bool {
 	_, _, found := a.disk.changes.First()
-	return found || len(a.disk.stale) > 0
+	return found
 }
 
 // readBackChanges reads some of these groups back, and marks them as changed.
 func (a *Aggregate) readBackChanges() {
 	changes := a.disk.changes
-	if _, _, found := changes.First(); !found && len(a.disk.stale) > 0 {
-		a.listStale()
-	}
 	before := a.StateBytes()
 	for n := a.groupsPerRound(); n > 0 && a.StateBytes()-before < grouping.ChunkBytes; n-- {
 		record, _, found := changes.First()
