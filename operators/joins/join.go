@@ -22,6 +22,9 @@ type Config struct {
 	Computed [2]*operators.Compute // by side: computes columns that Keys refers to; nil = none
 	Columns  []Column              // of the joined rows
 	Outer    [2]bool               // by side: unmatched rows are emitted too
+	// Extended means that rows may have been stored before the last Columns were added. They have no values in those, as
+	// if they had no match. The columns of a table with Edits cannot be extended.
+	Extended bool
 	// Existence makes it a semi or an anti join. Outer and Once must not be set then.
 	Existence Existence
 	// Once joins each left row to at most one right row: the first by (event time, partition, offset).
@@ -151,6 +154,7 @@ type settings struct {
 	keys      [2][]int
 	compute   [2]*operators.Compute
 	cells     [2][]int // by side: columns that are stored
+	extended  bool     // a restored row may have fewer cells
 	outer     [2]bool
 	once      bool
 	unordered bool
@@ -202,7 +206,7 @@ func New(c Config) *Join {
 			existence: c.Existence, condition: c.Condition, columns: c.Columns, table: c.Table,
 			behind: [2]bool{c.Behind, c.RightBehind}, source0: c.First, bySource: make(map[uint32]int),
 			comparison: c.Comparison, unordered: c.Unordered, leftLanes: c.Partitions[Left],
-			counts: c.Counts, marks: c.Counts && c.Existence == Pairs && !c.Table,
+			extended: c.Extended, counts: c.Counts, marks: c.Counts && c.Existence == Pairs && !c.Table,
 		},
 		workers: dataflow.Alone{}, final: dataflow.MinTime,
 		progress: progress{t: dataflow.MinTime}, tally: tally{tried: dataflow.MinTime},

@@ -334,6 +334,9 @@ func (j *Join) restoreRow(lane int, number int64, offset log.Offset, isMarked bo
 	edited := s.side == Right && j.edits != nil
 	if !edited || !isDeletion(key) {
 		for range j.cells[s.side] {
+			if j.extended && len(r.Src) == 0 {
+				break
+			}
 			r.Value()
 		}
 		r.Bad = r.Bad || !j.isKey(s.side, key)

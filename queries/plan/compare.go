@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 
@@ -13,7 +14,7 @@ import (
 func (p *Plan) compat() *statecompat.Plan {
 	d := &statecompat.Plan{
 		Query: p.query, Row: p.Row, Sinks: p.Sinks, Changes: p.Changes, Sources: boundSources(p.Sources),
-		StatefulNodes: sync.OnceValues(p.statefulNodes),
+		StatefulNodes: sync.OnceValues(p.statefulNodes), WritesTopic: p.WritesTopic(), HadOtherSink: p.HadOtherSink,
 	}
 	for _, s := range p.stages {
 		d.Stages = append(d.Stages, s.compat())
@@ -29,6 +30,11 @@ func (s *stage) compat() *statecompat.Stage {
 		AsksForEarlyPairs: slices.ContainsFunc(s.joins(), func(j *joinStep) bool { return j.Early }),
 	}
 	d.Groups = s.grouping()
+	if s.groups != nil && s.groups.having != nil {
+		d.Having = fmt.Sprint(s.groups.having, s.groups.having.Columns()) // in SQL, aggregates may have the same name
+	}
+	d.Window = s.Window
+	d.ExtendsJoin = s.join != nil && s.join.isExtended()
 	for _, step := range s.steps {
 		d.Steps = append(d.Steps, s.nodesOf(step)...)
 	}

@@ -53,6 +53,8 @@ type Names struct {
 	Places Places
 	// SchemasOf limits the schemas of all formats: see codecs.FormatSpec.
 	SchemasOf []string
+	// Rewrites counts the edits after which the open groups had to be written again, whatever their rows were.
+	Rewrites int
 	// SinkKinds parses the field "sink". It is required if the spec may have one.
 	SinkKinds sink.Kinds
 	// Sinks checks the targets of new queries; nil: they are not checked.

@@ -44,6 +44,8 @@ type Plan struct {
 	MaxStateBytes, MaxDiskBytes int64
 	// FirstDelays is what Delays returned when the query was created. It is nil unless an edit has changed a delay.
 	FirstDelays []spec.Delay
+	// HadOtherSink means that an edit has added, removed or replaced the sink of the results.
+	HadOtherSink bool
 	// Notices are warnings about numbers in the spec that have another meaning in other languages.
 	Notices spec.Warnings
 	// Legacy has the rules that the plan was made with.

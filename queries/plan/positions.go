@@ -23,15 +23,17 @@ type layout struct {
 const addedBase = expr.MaxFields
 
 // position sets the layouts of a stage and its sources. order lists the columns of the rows that the query stored under
-// an earlier spec. It is ignored if that spec used different fields.
+// an earlier spec. It is ignored if it has other fields, see also joincolumns.go.
 func (s *stage) position(order []string) {
 	for _, from := range s.sources {
 		from.layout = layout{source: from}
 	}
 	if s.join == nil {
 		s.layout = s.sources[0].layout
+	} else {
+		s.join.applyMarks(order)
 	}
-	if names := s.storedColumns(); !slices.Equal(names, order) {
+	if names := s.storedColumns(); !slices.Equal(names, order) || s.join != nil && s.join.isExtended() {
 		s.layout.moved = permutation(names, order)
 	}
 	if s.join == nil {
@@ -41,7 +43,10 @@ func (s *stage) position(order []string) {
 
 // storedColumns returns the column names of the rows that a join or another step stores, or nil if no step does.
 func (s *stage) storedColumns() (names []string) {
-	if s.join != nil || s.storesRows {
+	if s.join != nil {
+		return byPosition(s.layout, 0, s.join.storedNames())
+	}
+	if s.storesRows {
 		names = s.ungroupedColumns()
 	}
 	return names

@@ -26,7 +26,7 @@ func (s *stage) statefulNode(of step) statecompat.StatefulNode {
 		n.Columns = byPosition(of.layout, 0, of.decodedColumns())
 		n.Columns = append(n.Columns, of.queuedColumns()...)
 	case *joinStep:
-		n.Columns, n.Filters, n.OnArrival = s.storedColumns(), s.pushedFilters(of), of.onArrival
+		n.Columns, n.Filters, n.OnArrival = firstColumns(s.storedColumns()), s.pushedFilters(of), of.onArrival
 	case *overStep:
 		n.Columns = s.ungroupedColumns()[:len(of.inputNames(s))+len(of.calls)]
 	case *groupStep:

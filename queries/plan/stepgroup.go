@@ -204,6 +204,9 @@ func (in *stage) outputHash() uint64 {
 	if p := in.places(); p != nil {
 		text = fmt.Appendf(text, "%q in %d\n", in.groupedNames(), p.Aggregates)
 	}
+	if n := in.names.Rewrites; n > 0 {
+		text = fmt.Appendf(text, "rewrite %d\n", n)
+	}
 	if top := in.ranked; top != nil {
 		text = append(text, top.title()...)
 	}

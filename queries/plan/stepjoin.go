@@ -44,6 +44,9 @@ type joinColumn struct {
 	side   int         // index of the source, or boundOfWindow or added if it belongs to none
 	column int         // column in the batches of the side
 	hidden bool        // it belongs to the right side of a semi or anti join, so later steps cannot read it
+
+	isNew   bool   // an edit has added it
+	removed string // if an edit has removed it, its name in Plan.Columns; only side is set then
 }
 
 // The sides of columns that belong to no source.
@@ -181,9 +184,12 @@ func (j *joinStep) label() string {
 // operator returns the operator of the join.
 func (j *joinStep) operator(b *builder) dataflow.Operator {
 	p, partitions, i := b.stage, b.lanes, j.number
-	c := joins.Config{Names: p.ungroupedColumns(), Outer: j.Type.Outer()}
+	c := joins.Config{Names: p.ungroupedColumns(), Outer: j.Type.Outer(), Extended: j.all.isExtended()}
 	c.Existence = map[relation.JoinType]joins.Existence{relation.Semi: joins.Semi, relation.Anti: joins.Anti}[j.Type]
 	for k, column := range byPosition(b.layout, 0, j.all.columns) {
+		if column.side >= 0 && column.removed != "" {
+			column.column = j.keys[column.side][0] // nothing reads the cell, so any column can fill its place
+		}
 		if column.side >= 0 {
 			column.column = p.sources[column.side].layout.at(column.column)
 		}
@@ -271,7 +277,7 @@ func (j *join) keysOf(source int) []int { return j.steps[max(0, source-1)].keys[
 // names returns the names of the columns of the joined rows, by their numbers.
 func (j *join) names() (names []string) {
 	for k := range j.columns {
-		names = append(names, expr.PathText(j.columns[k].path))
+		names = append(names, j.columns[k].name())
 	}
 	return names
 }

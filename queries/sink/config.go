@@ -94,6 +94,16 @@ func (c *Config) Partition() (bus.Partition, error) {
 	return own, nil
 }
 
+// First returns the offset at which the sink begins, if its predecessor has written the rows before done. Until a new
+// sink has stored its progress, retention does not wait for it.
+func (c *Config) First(done log.Offset) (log.Offset, error) {
+	if c.Sink.Start.Edit == 0 {
+		return done, nil
+	}
+	own, err := c.Partition()
+	return max(done, c.Sink.Start.From, own.First), err
+}
+
 // Namespaces are the key-value namespaces to write to. Errors are faults.
 type Namespaces interface {
 	// Space returns the present shard of a namespace and the prefix of its keys. Transactions with such keys fail once

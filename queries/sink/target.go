@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/log"
 	"leat/queries/output"
 	"leat/queries/spec"
 )
@@ -88,8 +89,16 @@ type Sink struct {
 	Members []string // members of the output row, nil if they are not known
 	// Identity is set in a compiled plan if the rows change and the target has no Key of its own.
 	Identity *Identity
+	// Start is zero unless an edit has given the log this sink.
+	Start Start
 	// EarlierSchemas are for the rows that the query has computed before its edits, oldest first.
 	EarlierSchemas []EarlierSchema
+}
+
+// Start says where a sink begins that an edit has given to a log. It is stored with the query.
+type Start struct {
+	Edit uint64     `json:"edit"` // grows with each edit
+	From log.Offset `json:"from"` // earlier rows are not written
 }
 
 // EarlierSchema is the schema that the values of a sink had before an edit. It is stored with the query.

@@ -81,7 +81,7 @@ func TestSemantics13EditRefused(t *testing.T) {
 			{`["k"]`, `["t"]`, "/group_by"},
 			{`"event_time":"t"`, `"event_time":"u"`, "/source"},
 			{`"group_by"`, `"emit":"changes","group_by"`, "/emit"},
-			{`"group_by"`, `"sink":{"topic":"out"},"group_by"`, "/sink"},
+			{`"group_by"`, `"sink":{"topic":"out","key":"k"},"group_by"`, "/sink"},
 			{`"group_by"`, `"distinct":{"by":["k"],"within":5},"group_by"`, "/distinct"},
 		} {
 			_, err := m.edit(strings.Replace(liveSpec, c.old, c.replacement, 1))

@@ -243,7 +243,6 @@ func TestEditOfSQLWithWindows(t *testing.T) {
 func TestEditOfSQLWithTheSameExplanation(t *testing.T) {
 	withOrders(t, func(t *testing.T, s *sourceScene) {
 		for i, c := range []struct{ text, before, after string }{
-			{"SELECT k, max(id) AS a, max(v) AS b FROM orders GROUP BY k HAVING max(%s) > 5", "id", "v"},
 			{"SELECT a.k, max(%s.v) FROM orders a JOIN orders b ON a.v < b.v GROUP BY 1", "a", "b"},
 			{"SELECT k, name FROM orders JOIN (VALUES ('a', '%s')) names (k, name) USING (k)", "Ada", "Anna"},
 		} {

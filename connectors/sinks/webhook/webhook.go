@@ -175,7 +175,11 @@ func (t *writer) Open(ctx context.Context) error {
 	case err != nil:
 		return err
 	case !found:
-		return t.Save(ctx, remote.Progress{Webhook: t.to.Origin()}, log.Block{})
+		from, err := t.First(0)
+		if err != nil {
+			return err
+		}
+		return t.Save(ctx, remote.Progress{Webhook: t.to.Origin(), From: from, End: from, Run: remote.NewRun()}, log.Block{})
 	case t.Saved.From == t.Saved.End:
 		return nil
 	}

@@ -64,6 +64,9 @@ func (s *Service) Edit(
 	if err != nil {
 		return "", nil, false, err
 	}
+	if !existing {
+		s.openSinks(ctx, next)
+	}
 	if ended {
 		warnings = append(warnings, "this edit has cancelled the rebuild of the query")
 	}
@@ -134,12 +137,7 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 	if err != nil {
 		return err
 	}
-	// The query continues to use the schemas that it was created with.
-	names := s.compiler.names(ctx, q.Formats, q.SchemasOf)
-	names.Zones, names.Columns, names.Semantics = q.Zones, old.Columns(), q.Semantics()
-	names.Others = pinnedResolver{q.Reads, s.compiler.resolver(ctx)}
-	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
-	names.SQLTables = s.compiler.editedTables(ctx, names, q, text)
+	names := s.compiler.editNames(ctx, q, old, text)
 	compile := func(names plan.Names) (*plan.Plan, error) {
 		p, problems := names.WithLaterPins(e.LaterFormats).CompileEdit(ctx, text, old, s.clock.Now().UnixMilli())
 		if len(problems) > 0 {
@@ -150,6 +148,12 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 	next, err := e.compileWithNeededFields(ctx, q, names, compile)
 	if err != nil {
 		return err
+	}
+	if columns := next.ExtendedColumns(old); columns != nil {
+		names.Columns = columns
+		if next, err = compile(names); err != nil {
+			return err
+		}
 	}
 	// The state may hold buffered changes that have not been emitted yet. If the query has an emit interval, assume
 	// that it does, because the job may buffer more changes before it stops.
@@ -165,6 +169,9 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 		}
 	}
 	e.EditedKeys = e.EditedKeys || changes.Reshapes() && q.HasComputedKeys()
+	if changes.RewriteGroups() {
+		e.Rewrites++
+	}
 	if err := s.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
 	}
@@ -176,10 +183,24 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 	if e.FirstDelays == nil && !slices.Equal(old.Delays(), next.Delays()) {
 		e.FirstDelays = old.Delays()
 	}
+	if err := s.startSinks(ctx, q, e, changes.NewSinks()); err != nil {
+		return err
+	}
 	if e.StateNumbers == nil && e.StatefulNodes == nil {
 		e.StateNumbers, err = old.StateNumbers()
 	}
 	return err
+}
+
+// editNames returns the environment for planning text, the edited spec of q, whose plan is old. The query continues to
+// use the schemas that it was created with.
+func (c *compiler) editNames(ctx context.Context, q *catalogue.Query, old *plan.Plan, text []byte) plan.Names {
+	names := c.names(ctx, q.Formats, q.SchemasOf)
+	names.Zones, names.Columns, names.Semantics = q.Zones, old.Columns(), q.Semantics()
+	names.Others = pinnedResolver{q.Reads, c.resolver(ctx)}
+	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
+	names.SQLTables = c.editedTables(ctx, names, q, text)
+	return names
 }
 
 // checkChanges returns an error unless q keeps its state with the changes, on each node that may have to continue it.

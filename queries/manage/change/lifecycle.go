@@ -138,7 +138,8 @@ func (s *Service) Restart(ctx context.Context, name string) error {
 			return true, err
 		}
 		e.Stamp = e.ForRestart()
-		e.ID, e.StateNumbers, e.Columns, e.Paused = ids.Next(), nil, nil, false
+		e.ID, e.Paused = ids.Next(), false
+		e.ForgetEdits()
 		var err error
 		if e.Shard, err = s.placer.shardFor(ctx, name); err != nil {
 			return true, err

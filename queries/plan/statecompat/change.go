@@ -16,6 +16,8 @@ type Change struct {
 	Reshapes bool `json:"-"`
 
 	harmless      bool // it cannot be the reason why an operator stores other rows
+	newSink       *NewSink
+	rewrites      bool // see Changes.RewriteGroups
 	choosesSchema bool // see Changes.ChooseSchema
 }
 
@@ -53,6 +55,21 @@ func (list Changes) Reshapes() bool {
 // ChooseSchema reports whether the sink has to choose its schema again, as for a new query.
 func (list Changes) ChooseSchema() bool {
 	return slices.ContainsFunc(list, func(c Change) bool { return c.choosesSchema })
+}
+
+// RewriteGroups reports whether the open groups have to be written again, even if their rows stay the same.
+func (list Changes) RewriteGroups() bool {
+	return slices.ContainsFunc(list, func(c Change) bool { return c.rewrites })
+}
+
+// NewSinks returns the logs whose sinks are added, removed or replaced. A log may be listed several times.
+func (list Changes) NewSinks() (sinks []NewSink) {
+	for _, c := range list {
+		if c.newSink != nil {
+			sinks = append(sinks, *c.newSink)
+		}
+	}
+	return sinks
 }
 
 func (list Changes) members(has func(Change) bool) (pointers []string) {

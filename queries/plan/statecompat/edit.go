@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/codecs/debezium"
+	"leat/queries/output"
 	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/spec"
 )
@@ -61,7 +62,8 @@ func Compare(old, next *Plan, hasPendingRows bool) (changes Changes) {
 // sameStages reports whether two plans have the same stages, with the same inputs.
 func sameStages(old, next *Plan, hasPendingRows bool) bool {
 	if len(old.Stages) == 1 && len(next.Stages) == 1 {
-		return true
+		a, b := old.last(), next.last() // the stateful operators do not show the columns that edits have added
+		return b.ExtendsJoin || !a.ExtendsJoin
 	}
 	sameSource := func(a, b *sourcebind.Source) bool { return a.Topic == b.Topic && sameConversion(a, b) }
 	return slices.EqualFunc(old.Stages, next.Stages, func(a, b *Stage) bool {
@@ -128,20 +130,18 @@ func (s stageEdit) ofMember(member string) Change {
 	case "results", "max_state_bytes", "max_disk_bytes":
 		return kept(fromNowOn)
 	case "on_error":
-		if s.after.Spec.OnError != nil {
-			return needsRebuild("changes where rows are written")
-		}
-		return kept(fromNowOn)
+		return s.ofSink(output.Dead)
+	case "late":
+		return s.ofSink(output.Late)
+	case "sink":
+		return s.ofSink(output.Results)
 	case "emit":
 		if s.before.Rows.IsTable() != s.after.Rows.IsTable() || addsPairsToOrdered(s.before, s.after) {
 			return needsRebuild("changes when rows are written")
 		}
 		return kept(fromNowOn)
 	case "having":
-		if s.before.Rows.IsTable() {
-			return needsRebuild("changes which rows have to be withdrawn")
-		}
-		return kept(fromNowOn)
+		return s.ofHaving()
 	case "filter":
 		return s.ofStreamStep()
 	case "select":
@@ -169,7 +169,11 @@ func (s stageEdit) ofStream() Change {
 // ofStreamStep judges the edit of a stateless step, which may need other columns of the stored rows.
 func (s stageEdit) ofStreamStep() Change {
 	c := s.ofStream()
-	if c.State == Kept && !slices.Equal(s.before.Stored, s.after.Stored) {
+	switch {
+	case c.State != Kept || slices.Equal(s.before.Stored, s.after.Stored):
+	case s.after.ExtendsJoin:
+		c.Effect, c.NeedsFeature = "applies from now on; a new field is null in the rows that wait in the join", true
+	default:
 		return needsRebuild(changesStored)
 	}
 	return c
@@ -188,6 +192,22 @@ func (s stageEdit) ofSourceFilter() Change {
 func (p *Plan) keepsFilteredRows() bool {
 	return slices.ContainsFunc(p.Sources, func(s *sourcebind.Source) bool { return s.Static }) ||
 		slices.ContainsFunc(p.Stages, func(s *Stage) bool { return s.Rows.Facts().Timed })
+}
+
+// ofHaving judges the edit of "having". Groups that emit changes note which of their rows stand, but only if they have
+// a condition. Without one they also withdraw nothing, which their readers and sinks rely on.
+func (s stageEdit) ofHaving() Change {
+	if !s.before.Rows.IsTable() {
+		return kept(fromNowOn)
+	}
+	if s.before.Having == "" || s.after.Having == "" {
+		return needsRebuild("changes whether rows are withdrawn")
+	}
+	c := s.ofStream()
+	if c.State == Kept && s.before.Having != s.after.Having {
+		c.Effect, c.NeedsFeature, c.rewrites = "withdraws the groups that fail, and writes those that pass", true, true
+	}
+	return c
 }
 
 func (s stageEdit) ofSelect() Change {

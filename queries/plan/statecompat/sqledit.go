@@ -96,6 +96,9 @@ func (s stageEdit) ofStatement() Change {
 	if !next.sameSteps(old, editable...) {
 		return other
 	}
+	if having := s.ofHaving(); having.rewrites {
+		c.Effect, c.NeedsFeature, c.rewrites = having.Effect, true, true
+	}
 	c.Reshapes = c.Reshapes || !next.sameSteps(old, "filter", "having")
 	return c
 }

@@ -14,13 +14,15 @@ import (
 
 // Plan has the parts of a query plan that determine its stored state and its results.
 type Plan struct {
-	Query      *lower.Query // the query, type-checked against the schemas of its topics
-	Row        *codecs.Type // the type of the output rows
-	Sinks      []sink.Sink
-	Changes    bool                 // the query emits rows that it may later update or withdraw
-	Sources    []*sourcebind.Source // the input topics of all stages
-	Stages     []*Stage             // the plan's stages, each after the stages that it reads
-	Aggregates []*expr.Aggregate    // the aggregates of all groupings and window functions
+	Query *lower.Query // the query, type-checked against the schemas of its topics
+	Row   *codecs.Type // the type of the output rows
+	Sinks []sink.Sink
+	// WritesTopic is true if one of Sinks does. HadOtherSink is true if an edit has changed the sink of the results.
+	WritesTopic, HadOtherSink bool
+	Changes                   bool                 // the query emits rows that it may later update or withdraw
+	Sources                   []*sourcebind.Source // the input topics of all stages
+	Stages                    []*Stage             // the plan's stages, each after the stages that it reads
+	Aggregates                []*expr.Aggregate    // the aggregates of all groupings and window functions
 	// StatefulNodes returns the stateful operators in graph order. It fails if the plan cannot be built.
 	StatefulNodes func() ([]StatefulNode, error)
 }
@@ -31,15 +33,19 @@ type Stage struct {
 	Rows    *relation.Node       // the root of the stage's operator tree
 	Spec    *lower.Query         // the stage's spec; nil if the planner added the stage
 	Sources []*sourcebind.Source // the stage's inputs; Topic is empty for an input that is another stage
+	Window  *relation.Window     // nil if the stage has no groups
 	Steps   []explain.Node
 	Columns []string // the names of the columns before grouping, by position
 	// Stored names the columns kept in state. It equals Columns if an operator keeps whole rows, and is otherwise nil.
 	Stored []string
 	// OutputInputs are the positions in Columns of the columns from which the stage computes its output.
-	OutputInputs      []int
-	Ranking           *Ranking  // the stage's top-N operator; nil if there is none
-	Groups            *Grouping // nil unless the stage has groups over a stream
-	HasJoin           bool
+	OutputInputs []int
+	Ranking      *Ranking  // the stage's top-N operator; nil if there is none
+	Groups       *Grouping // nil unless the stage has groups over a stream
+	HasJoin      bool
+	Having       string // identifies the condition on its groups; "" if there is none
+	// ExtendsJoin means that Stored has columns which the rows of the join from before an edit lack, or no longer need.
+	ExtendsJoin       bool
 	AsksForEarlyPairs bool // the spec asks a join to emit matches on arrival, without waiting for the watermark
 	OrderedJoins      bool // see legacy.Rules
 }

@@ -104,6 +104,9 @@ func (t *writer) openPosition(ctx context.Context, at place) (*position, error) 
 			return nil, err
 		}
 	}
+	if t.Sink.Start.Edit > 0 && p.TopicID != t.saved.TopicID {
+		p.Next = 0 // it counts the rows in the topic of the sink before the edit
+	}
 	// Each transaction that copies reads all rows of the batch, so only one does.
 	p.place, p.version, p.near = at, doc.Version, at == place{t.Shard, positionKey(t.ID, t.Sink.Log)}
 	if doc.Version == 0 {

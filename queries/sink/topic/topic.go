@@ -101,6 +101,8 @@ type progress struct {
 	Skips    int64      `json:"skips,omitempty"`
 	LastSkip *sink.Skip `json:"last_skip,omitempty"`
 	Omitted  []string   `json:"omitted,omitempty"` // new fields that records lack
+	// Edit is the sink.Start.Edit of the sink that has written the document.
+	Edit uint64 `json:"edit,omitempty"`
 	// Sealed means that the query was restarted, so nothing more may be written.
 	Sealed bool `json:"sealed,omitempty"`
 }
@@ -151,6 +153,15 @@ func (t *writer) Open(ctx context.Context) (err error) {
 		return sink.ErrSealed()
 	}
 	t.saved, t.version = saved, doc.Version
+	if saved.Edit > t.Sink.Start.Edit {
+		return fault.New(fault.Conflict, "fenced", "an edit has given the query another sink")
+	}
+	if saved.Edit < t.Sink.Start.Edit {
+		if err := t.begin(ctx); err != nil {
+			return err
+		}
+		saved = t.saved
+	}
 	topic, err := t.present()
 	if err != nil {
 		return err
@@ -194,15 +205,22 @@ func (t *writer) replace(ctx context.Context, by bus.Topic, from log.Offset) err
 	return t.save(ctx, from)
 }
 
-// begin starts with the first row.
+// begin starts with the first row, or takes over from the sink before an edit, whose progress is in t.saved.
 func (t *writer) begin(ctx context.Context) error {
 	topic, err := Open(ctx, t.Logs, t.Topics, t.Sink.Topic, t.Sources)
 	if err != nil {
 		return err
 	}
-	t.saved = progress{Topic: topic.Name, TopicID: topic.ID, Partitions: topic.Partitions}
-	t.version, t.partitions, t.keyHash = 0, topic.Partitions, topic.KeyHash
-	return t.save(ctx, 0)
+	from, err := t.First(t.saved.From)
+	if err != nil {
+		return err
+	}
+	t.saved = progress{
+		Topic: topic.Name, TopicID: topic.ID, Partitions: topic.Partitions, Edit: t.Sink.Start.Edit,
+		Shards: t.saved.Shards, // their positions are deleted with the query
+	}
+	t.partitions, t.keyHash = topic.Partitions, topic.KeyHash
+	return t.save(ctx, from)
 }
 
 // Open finds or creates the topic of a sink, with as many partitions as the largest topic that the query reads.

@@ -79,6 +79,10 @@ type Version struct {
 	EarlierSchemas []sink.EarlierSchema `json:"earlier_schemas,omitempty"`
 	// EditedKeys means that an edit may have given groups other keys in the sink, and that the old ones await a sweep.
 	EditedKeys bool `json:"edited_keys,omitempty"`
+	// SinkStarts has an entry for each log whose sink an edit has added, removed or replaced.
+	SinkStarts map[output.Log]sink.Start `json:"sink_starts,omitempty"`
+	// Rewrites is passed on as plan.Names.Rewrites.
+	Rewrites int `json:"rewrites,omitempty"`
 	// Zones pins the rules that its time zones had then, see Plan.Zones.
 	Zones codecs.ZoneRules `json:"zones,omitempty"`
 	// Reads describes the other queries that the spec reads, as they were when the version was created or one of them was
@@ -116,8 +120,14 @@ func (v *Version) Semantics() plan.Semantics {
 func (v Version) WithSpecOf(other *Version) Version {
 	v.Spec, v.StateNumbers, v.Columns, v.Zones = other.Spec, other.StateNumbers, other.Columns, other.Zones
 	v.Reads, v.Tables, v.SQL, v.LaterFormats = other.Reads, other.Tables, other.SQL, other.LaterFormats
-	v.FirstDelays, v.Places = other.FirstDelays, other.Places
+	v.FirstDelays, v.Places, v.Rewrites = other.FirstDelays, other.Places, other.Rewrites
 	return v
+}
+
+// ForgetEdits clears what edits have noted about the state and the logs of the version, because it starts over.
+func (v *Version) ForgetEdits() {
+	v.StateNumbers, v.Columns, v.FirstDelays, v.Rewrites = nil, nil, nil, 0
+	v.LaterFormats, v.EarlierSchemas, v.EditedKeys, v.SinkStarts = nil, nil, false, nil
 }
 
 // Crashes is the part of a query's entry that counts the crashes since the query last caught up.

@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -107,6 +108,7 @@ func Parse(e Entry, kinds sink.Kinds) *Query {
 	q.Parsed, q.Sinks = parsed, sinks
 	for i := range q.Sinks {
 		q.Sinks[i].SetPins(e.Formats[min(len(parsed.Topics()), len(e.Formats)):])
+		q.Sinks[i].Start = e.SinkStarts[q.Sinks[i].Log]
 		if q.Sinks[i].HasSchema() {
 			q.Sinks[i].EarlierSchemas = e.EarlierSchemas
 		}
@@ -201,12 +203,13 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 	}
 	names.Topics, names.Formats, names.Pins, names.SchemasOf = c.topics, c.formats, q.Formats, q.SchemasOf
 	names.Columns, names.StatefulNodes, names.Places, names.PresentRows = q.Columns, q.StatefulNodes, q.Places, c
+	names.Rewrites = q.Rewrites
 	names.Existing, names.Semantics, names.SinkKinds = true, q.Semantics(), c.kinds
 	p, _, problems := names.WithLaterPins(q.LaterFormats).CompileSpec(ctx, q.Parsed)
 	if len(problems) > 0 {
 		return nil, problems.Fault()
 	}
-	p.FirstDelays = q.FirstDelays
+	p.FirstDelays, p.HadOtherSink = q.FirstDelays, q.SinkStarts[output.Results].Edit > 0
 	p.ConsiderReaders(func() int { return c.readerDigits(context.WithoutCancel(ctx), q.Name) })
 	p.ConsiderLabels(q.LabelsSeen, func(topic string, streams bool) []codecs.Path {
 		return c.upstreamPaths(context.WithoutCancel(ctx), q, topic, streams)
