@@ -127,6 +127,13 @@ func (f *fakeQueries) Rebuild(
 	return name, spec.Warnings{"rebuilt"}, false, err
 }
 
+func (f *fakeQueries) Replace(
+	ctx context.Context, body []byte,
+) (name string, warnings spec.Warnings, existing bool, err error) {
+	name, _, existing, err = f.Rebuild(ctx, body)
+	return name, spec.Warnings{"replaced"}, existing, err
+}
+
 func (f *fakeQueries) Validate(_ context.Context, body []byte) (spec.Warnings, error) {
 	_, err := f.parse(body)
 	return nil, err

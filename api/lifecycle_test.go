@@ -35,6 +35,7 @@ func TestPutQuery(t *testing.T) {
 	s.want(200, answer, "PUT", "/queries/q?state=keep", strings.Replace(flightsSpec, "{", `{"filter":"x > 1",`, 1))
 	s.want(200, answer, "PUT", "/queries/q?state=keep", flightsSpec)
 	s.want(200, `{"ok":true,"name":"q","warnings":["rebuilt"],"rebuilding":true}`, "PUT", "/queries/q?state=rebuild", flightsSpec)
+	s.want(200, `{"ok":true,"name":"q","warnings":["replaced"],"rebuilding":true}`, "PUT", "/queries/q?state=replace", flightsSpec)
 	s.want(201, `{"ok":true,"name":"new","warnings":[],"rebuilding":false}`, "PUT", "/queries/new?state=rebuild", strings.Replace(flightsSpec, `"q"`, `"new"`, 1))
 	s.wantError(400, "invalid_parameter", "PUT", "/queries/q?state=lose", flightsSpec)
 	s.wantError(400, "invalid_query", "PUT", "/queries/other", flightsSpec)

@@ -27,6 +27,7 @@ func (q Queries) On(node string) Queries {
 }
 
 // AllowingLoss returns queries whose Rebuild starts even if the spec is unchanged and rows may be lost or repeated.
+// Their Replace accepts such losses too.
 func (q Queries) AllowingLoss() Queries {
 	q.allowLoss = true
 	return q
@@ -70,7 +71,18 @@ func (q Queries) Edit(ctx context.Context, name string, spec []byte) (done Accep
 // Query.Rebuild has the progress. The spec may be unchanged, but see AllowingLoss. During a rebuild with another spec,
 // the spec that the query runs with cancels that rebuild.
 func (q Queries) Rebuild(ctx context.Context, name string, spec []byte) (done Accepted, err error) {
-	query := q.withNode(url.Values{"state": {"rebuild"}})
+	return q.recompute(ctx, "rebuild", name, spec)
+}
+
+// Replace is like Rebuild, but the new spec takes over where the old one ends, so that the results and the sinks
+// without a key get no row twice. If rows would be lost, the error has the code rows_lost, see AllowingLoss. An
+// unchanged spec starts nothing.
+func (q Queries) Replace(ctx context.Context, name string, spec []byte) (done Accepted, err error) {
+	return q.recompute(ctx, "replace", name, spec)
+}
+
+func (q Queries) recompute(ctx context.Context, state, name string, spec []byte) (Accepted, error) {
+	query := q.withNode(url.Values{"state": {state}})
 	if q.allowLoss {
 		query.Set("allow_loss", "1")
 	}

@@ -46,7 +46,8 @@ type Created struct {
 	OK       transport.OK  `json:"ok"`
 	Name     string        `json:"name"`
 	Warnings spec.Warnings `json:"warnings"`
-	// Rebuilding is only set in the answer to state=rebuild. It says whether a rebuild has started or continues.
+	// Rebuilding is only set in the answer to state=rebuild and state=replace. It says whether a rebuild has started or
+	// continues.
 	Rebuilding *bool `json:"rebuilding,omitempty"`
 }
 
@@ -76,7 +77,7 @@ func (h *Handler) Put(req *transport.Request) error {
 			"The spec has the name %q, but the URL has %q: use the same name in both", httperror.Clip(named), name).
 			With("pointer", "/name")
 	}
-	state, err := req.Params.Choice("state", "", "keep", "rebuild")
+	state, err := req.Params.Choice("state", "", "keep", "rebuild", "replace")
 	if err != nil {
 		return err
 	}
@@ -86,8 +87,11 @@ func (h *Handler) Put(req *transport.Request) error {
 	}
 	if state != "" {
 		action, change := "edit", h.queries.Changes.Edit
-		if state == "rebuild" {
+		switch state {
+		case "rebuild":
 			action, change = "rebuild", h.queries.Changes.Rebuild
+		case "replace":
+			action, change = "rebuild", h.queries.Changes.Replace
 		}
 		switch _, err = h.query(req); {
 		case err == nil && state == "keep" && nodeParam(req) != "":
@@ -126,7 +130,7 @@ func onNode(ctx context.Context, req *transport.Request) context.Context {
 // accept is a function that takes a spec, such as Queries.Create.
 type accept func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
 
-// editing adapts Edit or Rebuild to the results of Create: existing is always true.
+// editing adapts Edit, Rebuild or Replace to the results of Create: existing is always true.
 func (h *Handler) editing(edit accept, allowLoss bool) accept {
 	return func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error) {
 		if allowLoss {
@@ -159,7 +163,7 @@ func (h *Handler) createSpec(req *transport.Request, action string, written, pla
 	if existing {
 		status = http.StatusOK
 	}
-	if state, _ := req.Params.Get("state"); state == "rebuild" && req.Method() == http.MethodPut {
+	if state, _ := req.Params.Get("state"); state != "" && state != "keep" && req.Method() == http.MethodPut {
 		a.Rebuilding = new(existing && !slices.ContainsFunc(a.Warnings, change.SaysNotRebuilt))
 	}
 	req.SetHeader("Location", "/queries/"+a.Name)

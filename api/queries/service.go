@@ -56,6 +56,8 @@ type Changes interface {
 	// Rebuild replaces the spec of a query after the results of the new spec have been computed from the start;
 	// NotFound "unknown_query" if there is none.
 	Rebuild(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
+	// Replace is like Rebuild, but the new spec takes over where the old one ends, and repeats no rows.
+	Replace(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
 	// BrokenViews returns a warning for each view of SQL that an edit or the deletion of a query has broken.
 	BrokenViews(ctx context.Context, query string) spec.Warnings
 	// AwaitBegin waits until a query that starts at the latest record has stored where it begins, or returns a warning.

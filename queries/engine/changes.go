@@ -25,10 +25,11 @@ func (withoutDead) Dead(*dataflow.Batch, int, string, string) {}
 // changes decides when the job emits the changed rows of tables and open windows. Rows also change when now()
 // advances.
 type changes struct {
-	plan    *plan.Plan
-	clock   bus.Clock
-	epoch   *epochoutput.Output
-	catchUp *cuts.CatchUp
+	plan     *plan.Plan
+	clock    bus.Clock
+	epoch    *epochoutput.Output
+	catchUp  *cuts.CatchUp
+	handover *handover
 
 	now     eventtime.NowKeeper
 	pending bool      // the operators have consumed rows, or now() has made one due, since the last emission
@@ -50,7 +51,10 @@ func (c *changes) noteEmitted(began time.Time, rescanned bool) {
 // held reports whether there may be changes that have not been emitted.
 func (c *changes) held() bool { return c.plan.Changes && c.pending }
 
-func (c *changes) due() bool { return c.held() && c.catchUp.IsConsistent() && c.left() <= 0 }
+// mayEmit reports whether the inputs are at offsets at which changes may be emitted.
+func (c *changes) mayEmit() bool { return c.catchUp.IsConsistent() && !c.handover.holdsChanges() }
+
+func (c *changes) due() bool { return c.held() && c.mayEmit() && c.left() <= 0 }
 
 func (c *changes) left() time.Duration {
 	every := max(time.Duration(c.plan.ChangesEveryMs)*time.Millisecond, c.backoff)
@@ -62,7 +66,7 @@ func (c *changes) left() time.Duration {
 
 // timer returns a channel that fires when changes are due, or nil if there are none.
 func (c *changes) timer() <-chan time.Time {
-	if !c.held() || !c.catchUp.IsConsistent() {
+	if !c.held() || !c.mayEmit() {
 		return nil
 	}
 	return c.clock.After(max(0, c.left()))
@@ -70,6 +74,7 @@ func (c *changes) timer() <-chan time.Time {
 
 // followNow advances now(). It is called before changes are emitted.
 func (c *changes) followNow(ctx context.Context) error {
+	c.now.Given = c.handover.fixedNow()
 	due, err := c.now.Follow(ctx)
 	if due {
 		c.noteDueRow()
@@ -79,6 +84,7 @@ func (c *changes) followNow(ctx context.Context) error {
 
 // awaitNow is like followNow for a job that has nothing to read. It reports whether changes have become due.
 func (c *changes) awaitNow(ctx context.Context) (bool, error) {
+	c.now.Given = c.handover.fixedNow()
 	due, err := c.now.Await(ctx)
 	if due {
 		c.noteDueRow()

@@ -40,6 +40,7 @@ type claimer struct {
 	store      *epochstore.Store
 	topicWatch *input.TopicWatch
 	eventTime  *eventtime.Tracker
+	handover   *handover
 	finder     *moments.Finder
 	origin     json.RawMessage // what the plan was compiled from, see Config.Origin
 	skips      bool            // skip records that were deleted unread
@@ -74,6 +75,9 @@ func (c *claimer) try(ctx context.Context) error {
 		}
 		c.store.Saved, err = input.FirstCheckpoint(c.flow.topics, c.flow.plan, !c.transient)
 		c.store.Saved.Now = now
+		if err == nil && c.handover.isActive() {
+			err = c.handover.inheritStart(&c.store.Saved)
+		}
 		c.eventTime.Guide(ctx, &c.store.Saved)
 	}
 	if err != nil || c.store.Saved.Completed {
@@ -105,6 +109,9 @@ func (c *claimer) try(ctx context.Context) error {
 	if c.catchUp, err = cuts.BeginCatchUp(c.flow.plan, c.flow.topics, &next, c.scope); err != nil {
 		return err
 	}
+	if c.handover.isActive() { // its passes take the place of the catch-up
+		c.catchUp = cuts.CatchUp{}
+	}
 	if err := c.setRounds(&next); err != nil {
 		return err
 	}
@@ -130,9 +137,9 @@ func (c *claimer) warnOfNewPartitions(next *checkpoint.Checkpoint) {
 }
 
 // currentScope returns which inputs would follow cuts if the job began now. A run that stores nothing follows none: it
-// reads what it is given, and waits for nothing.
+// reads what it is given, and waits for nothing. A job that has yet to take over follows its predecessor instead.
 func (c *claimer) currentScope() cuts.Scope {
-	if c.transient {
+	if c.transient || c.handover.isActive() {
 		return cuts.Scope{}
 	}
 	return cuts.ScopeOf(c.flow.plan, c.finder, !c.flow.options.FixedEpochs)

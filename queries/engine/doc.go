@@ -37,6 +37,9 @@
 // A partition without records would hold the watermark back. It gets an idle marker, which raises its watermark: after
 // a timeout, from the query that writes its topic, or from the log time when an operator has a row that is due.
 //
+// A job that replaces another version of its query reads only as far as that version, until it takes over
+// (handover.go).
+//
 // # A commit
 //
 // The steps of committer.commit are:

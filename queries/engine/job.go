@@ -82,6 +82,11 @@ type Config struct {
 	NowMs *int64
 	// Meter replaces Budget for a run that answers a single request. It may be nil.
 	Meter Meter
+	// Predecessor is set if the job takes over from another version of the query, see handover.go.
+	Predecessor *Predecessor
+	// Halt is closed to make the job commit all that it can emit, and end with ErrHalted. A job with a Predecessor first
+	// takes over. It may be nil.
+	Halt <-chan struct{}
 }
 
 // Job runs one query. It resumes from the query's checkpoint, or creates the first checkpoint.
@@ -97,6 +102,7 @@ type Job struct {
 	admission *admission.Controller
 	options   Options
 	transient bool
+	halts     <-chan struct{} // Config.Halt
 
 	// The parts follow from the bottom up: each points only to parts that are declared before it. They keep their
 	// addresses when Job.build reinitializes them.
@@ -113,6 +119,7 @@ type Job struct {
 	meter      jobMeter
 
 	// How far the job has got. These parts neither commit an epoch nor pass rows to the operators.
+	handover      handover
 	catchUp       cuts.CatchUp
 	downstream    eventtime.Downstream
 	eventTime     *eventtime.Tracker
@@ -224,6 +231,9 @@ func (j *Job) run(ctx context.Context) (err error) {
 		if err := j.safepoint.stopIfAsked(ctx); err != nil {
 			return err
 		}
+		if j.isAskedToHalt() {
+			return j.halt(ctx)
+		}
 		if j.topicWatch.HasNewPartitions() {
 			if err := j.grow(ctx); err != nil || j.store.Saved.Completed { // Retire may have ended the query
 				return err
@@ -255,7 +265,12 @@ func (j *Job) run(ctx context.Context) (err error) {
 			err = j.step(ctx, sources)
 		case j.watermarks.hasPostponed():
 			err = j.watermarks.advanceAll(ctx)
-		case j.flow.sources.Finished():
+		case j.handover.isDue():
+			err = j.followPredecessor(ctx)
+			if j.store.Saved.Completed { // Retire may have ended the query
+				return err
+			}
+		case j.flow.sources.Finished() && !j.handover.isActive():
 			return j.finish(ctx)
 		case j.deferral.isActive():
 			err = j.commits.commitState(ctx)
@@ -272,10 +287,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 
 // grow commits the epoch and restarts the job from that checkpoint. The restarted job picks up new partitions.
 func (j *Job) grow(ctx context.Context) error {
-	if err := j.commits.commitState(ctx); err != nil {
-		return err
-	}
-	if err := j.commits.finish(0); err != nil {
+	if err := j.commitDurably(ctx); err != nil {
 		return err
 	}
 	j.workers.stop()

@@ -34,6 +34,9 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.store.FindStateEnd(ctx); err != nil {
 		return err
 	}
+	if err := j.handover.resume(); err != nil {
+		return err
+	}
 	if err := j.alignment.begin(ctx); err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ type processor struct {
 	turn          *turn
 	recomputation *recomputation
 	commits       *committer
+	handover      *handover
 	transient     bool       // no job continues from this job's checkpoints
 	random        *rand.Rand // picks partitions at random; if nil, they are read by watermark
 
@@ -50,7 +51,8 @@ func (p *processor) reset() {
 // soft limit, only the partitions with the lowest watermark are read.
 //
 // There is one exception. If those partitions have nothing to read and the query emits results without waiting for the
-// watermark, other partitions are read, as long as the state is far enough from its limits.
+// watermark, other partitions are read, as long as the state is far enough from its limits. They are also read during
+// a handover, whose pass cannot end without them.
 func (p *processor) pick() ([]int, error) {
 	if p.turn.isAwaited() {
 		return nil, nil
@@ -60,10 +62,13 @@ func (p *processor) pick() ([]int, error) {
 		most = 1
 	}
 	sources, err := p.schedule.Pick(most, large)
-	if err == nil && len(sources) == 0 && large && p.changes.emitsEarly() && p.limits.HasRoom() {
+	if err != nil || len(sources) > 0 || !large {
+		return sources, err
+	}
+	if p.changes.emitsEarly() && p.limits.HasRoom() || p.handover.isActive() {
 		return p.schedule.Pick(most, false)
 	}
-	return sources, err
+	return nil, nil
 }
 
 // process passes some batches of each source to the operators, and adds their output to the epoch.

@@ -94,6 +94,7 @@ func (j *Job) wait(ctx context.Context) error {
 	events := slices.Grow([]any{
 		woken: j.turn.woken(), ctx.Done(), check, idle, logTime, writers, j.downstream.First,
 		j.changes.timer(), j.changes.now.Timer(), j.quiet.timer(), j.flow.account.Pressure(),
+		j.handover.timer(), j.haltSignal(),
 	}, len(news))
 	for _, changed := range news {
 		events = append(events, changed)
@@ -131,7 +132,7 @@ func (j *Job) wakeups(ctx context.Context) (list []<-chan struct{}, check <-chan
 func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
 	list = slices.Grow(list, len(j.flow.sources.Readers))
 	for i, r := range j.flow.sources.Readers {
-		if r.Finished() || r.HeldBack || j.catchUp.HoldsBack(i) {
+		if r.Finished() || r.HeldBack || r.AwaitsHandover() || j.catchUp.HoldsBack(i) {
 			continue
 		}
 		grown, err := j.flow.topics.Wait(r.Topic, r.Partition, r.Next)

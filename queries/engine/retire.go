@@ -25,13 +25,9 @@ func Retire(ctx context.Context, topics bus.Topics, docs bus.Documents, shard ui
 	}
 	// Clear the owner, so that a job whose commit has an unknown outcome does not mistake this checkpoint for that
 	// commit.
-	saved.Owner, saved.Completed, saved.Ends = "", true, map[output.Log]log.Offset{}
-	for _, of := range []output.Log{output.Results, output.Late, output.Dead} {
-		p, err := topics.Partition(of.Topic(id), 0)
-		if err != nil && fault.KindOf(err) != fault.NotFound {
-			return fmt.Errorf("look at %s: %w", of.Topic(id), err)
-		}
-		saved.Ends[of] = p.Next
+	saved.Owner, saved.Completed = "", true
+	if saved.Ends, err = logEnds(topics, id); err != nil {
+		return err
 	}
 	key := checkpoint.Key(id)
 	// The fence ensures that no epoch was committed after the end offsets were read.
@@ -43,4 +39,17 @@ func Retire(ctx context.Context, topics bus.Topics, docs bus.Documents, shard ui
 		return fmt.Errorf("retire the run %s of a query: %w", id, err)
 	}
 	return nil
+}
+
+// logEnds returns the end offsets of the results, late rows and dead letters of a version.
+func logEnds(topics bus.Topics, id string) (map[output.Log]log.Offset, error) {
+	ends := map[output.Log]log.Offset{}
+	for _, of := range []output.Log{output.Results, output.Late, output.Dead} {
+		p, err := topics.Partition(of.Topic(id), 0)
+		if err != nil && fault.KindOf(err) != fault.NotFound {
+			return nil, fmt.Errorf("look at %s: %w", of.Topic(id), err)
+		}
+		ends[of] = p.Next
+	}
+	return ends, nil
 }

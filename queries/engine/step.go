@@ -92,7 +92,7 @@ func (j *Job) flush(ctx context.Context) error {
 		j.catchUp.NoteEmitted()
 		j.changes.now.Settle()
 		j.alignment.endRound()
-	} else if !j.catchUp.IsConsistent() && !j.alignment.scope.Stream || j.changes.now.Fixed {
+	} else if j.isGathering() || j.changes.now.Fixed {
 		// No results may be emitted yet, but joins and filters can already consume the pending rows.
 		if err := j.drainer.drain(ctx, j.flow.passEarly); err != nil {
 			return err
@@ -110,4 +110,12 @@ func (j *Job) flush(ctx context.Context) error {
 		j.status.settled.expect(j.store.Latest().Epoch)
 	}
 	return err
+}
+
+// isGathering reports whether the result is a table whose changes have to wait until the inputs are consistent.
+func (j *Job) isGathering() bool {
+	if j.handover.holdsChanges() {
+		return j.plan.Changes && (j.plan.Tables || j.plan.FollowsCuts())
+	}
+	return !j.catchUp.IsConsistent() && !j.alignment.scope.Stream
 }

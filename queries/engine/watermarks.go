@@ -27,6 +27,7 @@ type watermarks struct {
 	deferral      *deferral
 	recomputation *recomputation
 	drainer       *drainer
+	handover      *handover
 
 	advancedApart dataflow.Time  // like progress.advanced, for the inputs marked plan.Source.Apart
 	joined        dataflow.Time  // the joins' watermark, if it is ahead of progress.advanced
@@ -45,7 +46,7 @@ func (m *watermarks) noteRows() { m.progress.mustPair = m.flow.plan.PairsOnArriv
 // advance passes the watermark to the operators, and commits as many epochs as their output needs. Idle markers
 // committed with those epochs may raise the watermark further. At the end of a bounded run the watermark is MaxTime.
 func (m *watermarks) advance(ctx context.Context) error {
-	if m.postponesResults() {
+	if m.postponesResults() && !m.handover.isActive() {
 		return m.advanceJoins(ctx)
 	}
 	return m.advanceAll(ctx)
@@ -55,7 +56,7 @@ func (m *watermarks) advance(ctx context.Context) error {
 func (m *watermarks) advanceAll(ctx context.Context) error {
 	m.coalesced = coalescedSteps{}
 	for {
-		w := min(m.flow.sources.Watermark(), m.recomputation.watermarkCeiling())
+		w := min(m.flow.sources.Watermark(), m.recomputation.watermarkCeiling(), m.handover.watermarkCeiling())
 		apart := max(m.advancedApart, m.flow.sources.WatermarkApart())
 		if w <= m.progress.advanced && apart == m.advancedApart && !m.progress.mustPair {
 			break

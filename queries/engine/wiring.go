@@ -18,7 +18,7 @@ func NewJob(c Config) *Job {
 	c.Moments = cmp.Or(c.Moments, &moments.Finder{Topics: c.Topics, Docs: c.Docs})
 	j := &Job{
 		plan: c.Plan, numbers: c.StateNumbers, clock: c.Clock, feeds: c.Feeds, admission: c.Admission,
-		options: c.Options, transient: c.Transient,
+		options: c.Options, transient: c.Transient, halts: c.Halt,
 	}
 	j.connectData(&c)
 	j.connectProgress(&c)
@@ -54,13 +54,14 @@ func (j *Job) connectData(c *Config) {
 
 // connectProgress connects the parts that track how far the job has got.
 func (j *Job) connectProgress(c *Config) {
+	j.handover = handover{flow: &j.flow, store: j.store, from: c.Predecessor}
 	j.downstream = eventtime.Downstream{First: c.Read, Topic: c.Plan.WritesTopic(), Changes: c.Plan.Changes}
 	j.eventTime = eventtime.NewTracker(eventtime.Config{
 		Plan: c.Plan, Topics: c.Topics, Clock: c.Clock, Finder: c.Moments, Writers: c.Writers, Mirrors: c.Mirrors,
 		Transient: c.Transient, Downstream: &j.downstream,
 	})
 	j.progress = progress{flow: &j.flow}
-	j.changes = changes{plan: c.Plan, clock: c.Clock, epoch: &j.epoch, catchUp: &j.catchUp}
+	j.changes = changes{plan: c.Plan, clock: c.Clock, epoch: &j.epoch, catchUp: &j.catchUp, handover: &j.handover}
 	j.alignment = alignment{
 		flow: &j.flow, epoch: &j.epoch, store: j.store, catchUp: &j.catchUp, progress: &j.progress, changes: &j.changes,
 		finder: c.Moments, tables: c.Tables,
@@ -83,7 +84,7 @@ func (j *Job) connectProgress(c *Config) {
 func (j *Job) connectCommits(c *Config) {
 	j.claimer = claimer{
 		flow: &j.flow, store: j.store, topicWatch: &j.topicWatch, eventTime: j.eventTime, finder: c.Moments,
-		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient,
+		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, handover: &j.handover,
 	}
 	j.sealer = sealer{
 		flow: &j.flow, epoch: &j.epoch, store: j.store, limits: &j.state.Limits, catchUp: &j.catchUp,
@@ -115,7 +116,7 @@ func (j *Job) connectProcessing(c *Config) {
 	j.processor = processor{
 		flow: &j.flow, epoch: &j.epoch, store: j.store, keyed: keyed, limits: limits, catchUp: &j.catchUp,
 		changes: &j.changes, workers: &j.workers, meter: &j.meter, turn: &j.turn, recomputation: &j.recomputation,
-		commits: &j.commits, transient: c.Transient,
+		commits: &j.commits, transient: c.Transient, handover: &j.handover,
 	}
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.processor.random = rand.New(rand.NewPCG(seed, seed))
@@ -127,6 +128,6 @@ func (j *Job) connectProcessing(c *Config) {
 	}
 	j.watermarks = watermarks{
 		flow: &j.flow, epoch: &j.epoch, limits: limits, progress: &j.progress, changes: &j.changes,
-		deferral: &j.deferral, recomputation: &j.recomputation, drainer: &j.drainer,
+		deferral: &j.deferral, recomputation: &j.recomputation, drainer: &j.drainer, handover: &j.handover,
 	}
 }

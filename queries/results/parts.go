@@ -12,11 +12,12 @@ import (
 	"leat/queries/stored/checkpoint"
 )
 
-// Part is the log of one version of a query. The rows of all versions form one sequence of offsets, in which the rows
-// of this log start at base.
+// Part is the log of one version of a query. The rows of all versions form one sequence of offsets, in which a row of
+// this log has its own offset plus Base.
 type Part struct {
 	Topic string
 	Base  log.Offset
+	From  log.Offset // the rows before this offset of the log are a backfill, and not part of the sequence
 	rows  log.Offset // number of rows in the log; MaxInt64 while it may grow
 }
 
@@ -27,22 +28,40 @@ type Parts []Part
 func (p Parts) Last() Part { return p[len(p)-1] }
 
 // PartsOf returns the parts of a log, oldest first; there is at least one. Until the end of an earlier version's log is
-// known, the later versions have no offsets and are left out.
+// known, the later versions have no offsets and are left out. So is a version that has yet to take over.
 func PartsOf(docs bus.DocReader, q *catalogue.Query, of output.Log) (Parts, error) {
-	base := q.Before[of]
-	var parts Parts
-	for _, v := range q.Earlier {
-		saved, _, err := checkpoint.Load(docs, v.Shard, v.ID)
-		if err != nil {
-			return nil, err
+	return partsOf(docs, q, of, false)
+}
+
+// PartsOfSink is like PartsOf for the rows that a sink of q gets, which may include backfills.
+func PartsOfSink(docs bus.DocReader, q *catalogue.Query, to *sink.Sink) (Parts, error) {
+	return partsOf(docs, q, to.Log, q.GetsBackfill(to))
+}
+
+func partsOf(docs bus.DocReader, q *catalogue.Query, of output.Log, withBackfills bool) (parts Parts, err error) {
+	next := q.Before[of]
+	for _, v := range q.WithEarlier() {
+		var saved checkpoint.Checkpoint
+		if v != q || v.Handover != nil {
+			if saved, _, err = checkpoint.Load(docs, v.Shard, v.ID); err != nil {
+				return nil, err
+			}
 		}
-		if saved.Ends == nil {
-			return append(parts, Part{of.Topic(v.ID), base, math.MaxInt64}), nil
+		p := Part{Topic: of.Topic(v.ID), Base: next, rows: math.MaxInt64}
+		switch awaits := v.AwaitsTakeover(&saved); {
+		case awaits && parts != nil:
+			return parts, nil
+		case !awaits && !withBackfills:
+			p.From = v.BackfillEnd(&saved, of)
+			p.Base -= p.From
 		}
-		parts = append(parts, Part{of.Topic(v.ID), base, saved.Ends[of]})
-		base += saved.Ends[of]
+		if v == q || saved.Ends == nil {
+			return append(parts, p), nil
+		}
+		p.rows = saved.Ends[of]
+		parts, next = append(parts, p), p.Base+p.rows
 	}
-	return append(parts, Part{of.Topic(q.ID), base, math.MaxInt64}), nil
+	return parts, nil
 }
 
 // SinkProgress returns how far a sink has written the parts of its log, as an offset across all versions. A sink writes

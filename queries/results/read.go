@@ -164,7 +164,7 @@ func Read(topics bus.TopicReader, parts Parts, offset log.Offset, limit int, met
 	}
 	limit = min(limit, maxRows)
 	for _, p := range parts {
-		at := max(0, rows.Next-p.Base)
+		at := max(p.From, rows.Next-p.Base)
 		if at >= p.rows {
 			continue
 		}

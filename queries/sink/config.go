@@ -24,7 +24,10 @@ type Config struct {
 	Sources []string // the topics that the query reads
 	Sink    Sink
 	Driver  Driver     // of the kind of Sink
+	Start   log.Offset // of the first row that the target gets
 	End     log.Offset // end of the log if it is final; 0 = the log still grows
+	// BackfillEnd is the offset before which the rows repeat the work of an earlier version, see DifferenceWriter.
+	BackfillEnd log.Offset
 	// FirstName identifies the query in its target, and stays the same when the query is renamed; "" = Name.
 	FirstName string
 	// DeadLetters is the ID of the query whose dead-letter log receives the rows that a target refuses; "" = ID.
@@ -97,6 +100,7 @@ func (c *Config) Partition() (bus.Partition, error) {
 // First returns the offset at which the sink begins, if its predecessor has written the rows before done. Until a new
 // sink has stored its progress, retention does not wait for it.
 func (c *Config) First(done log.Offset) (log.Offset, error) {
+	done = max(done, c.Start)
 	if c.Sink.Start.Edit == 0 {
 		return done, nil
 	}

@@ -70,6 +70,9 @@ func (p *Pump) Run(ctx context.Context) (err error) {
 	if err := p.openSweep(ctx); err != nil {
 		return err
 	}
+	if err := p.omitRepeats(ctx); err != nil {
+		return err
+	}
 	for {
 		own, err := p.config.Partition()
 		if err != nil {

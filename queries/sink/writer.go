@@ -20,7 +20,7 @@ type Driver interface {
 }
 
 // Writer writes a log to its target. One goroutine calls it, and drops it after any error but ErrDiverged. It may also
-// be a ClusterWriter, a KeyedWriter, a RoundWriter, a Verifier or a Closer.
+// be a ClusterWriter, a KeyedWriter, a DifferenceWriter, a RoundWriter, a Verifier or a Closer.
 type Writer interface {
 	// Open loads the stored progress, or starts at the first row.
 	Open(ctx context.Context) error

@@ -74,6 +74,40 @@ func TestQueryChanges(t *testing.T) {
 	}
 }
 
+// TestReplaceWithKills: a query is replaced again and again under load, and nodes are killed at random times during the
+// handover. Each window is in the results exactly once.
+func TestReplaceWithKills(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			sim.Test(t, func(t *testing.T, seed uint64) {
+				s := startSumming(sim.Start(t, seed, nodes), "changed")
+				s.addAndAwait("changed")
+				resultsFrom := 0
+				for round := range testenv.Count(2, 4) {
+					s.Go("producer", 20*time.Millisecond, s.producer.Step(s.add))
+					s.Admin.Retry("PUT", "/queries/changed?state=replace",
+						fmt.Sprintf(`{"name":"changed","having":"n > -%d",%s}`, round+1, sumAll))
+					s.Sleep(0, 200*time.Millisecond)
+					killed := s.Shuffled()[:1+round%2*(nodes-1)]
+					sim.Kill(killed...)
+					s.StopClients()
+					for _, n := range killed {
+						n.Start()
+					}
+					s.AwaitReady()
+					status := s.addAndAwait("changed")
+					if status.ResultsFrom <= resultsFrom {
+						t.Fatalf("no new version has taken over: %+v", status)
+					}
+					resultsFrom = status.ResultsFrom
+					s.addAndAwait("changed")
+					s.Must(s.compare(s.results(0), s.next))
+				}
+			})
+		})
+	}
+}
+
 // summing produces the numbers from 0 on, for queries that sum them by window.
 type summing struct {
 	*sim.Cluster

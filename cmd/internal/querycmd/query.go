@@ -407,7 +407,7 @@ func resumedOutcome(state string, warnings []string) string {
 
 func newQueryEdit(s *cli.Session) *cobra.Command {
 	var file, node string
-	var rebuild, allowLoss bool
+	var rebuild, replace, allowLoss bool
 	c := &cobra.Command{
 		Use:   "edit NAME [-f SPEC.json]",
 		Short: "Change the spec of a query, which keeps its state and results",
@@ -415,16 +415,29 @@ func newQueryEdit(s *cli.Session) *cobra.Command {
 open the current spec in your editor (VISUAL or EDITOR). A change that does not fit the existing
 state is refused.
 
+--replace allows any change, and repeats no row. The new spec reads the old records, and then takes
+over where the old one ends. Views and sinks with a key are corrected; other sinks get only further
+rows. It is refused if it needs records that have expired, unless you add --allow-loss.
+
 --rebuild computes the results again from the start, with a changed or an unchanged spec. It
 allows any change. The old spec keeps running until the new one has caught up. To cancel a rebuild,
 send the old spec without --rebuild.
 
 A rebuild warns if records have expired, or if a sink would get rows twice. With an unchanged spec,
 it then starts only with --allow-loss.`,
-		Example: "  leat query edit delays_by_day\n  leat query edit delays_by_day -f delays_by_day.json --rebuild",
+		Example: "  leat query edit delays_by_day\n  leat query edit delays_by_day -f delays_by_day.json --replace",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if node != "" && !rebuild {
 				return cli.Usagef("--node needs --rebuild, because an edit keeps the state on its node")
+			}
+			change, outcome := client.Queries.Edit, "has the new spec"
+			switch {
+			case rebuild && replace:
+				return cli.Usagef("use either --rebuild or --replace")
+			case rebuild:
+				change, outcome = client.Queries.Rebuild, "is being rebuilt"
+			case replace:
+				change, outcome = client.Queries.Replace, "is being replaced"
 			}
 			queries := c.Queries().On(node)
 			if allowLoss {
@@ -434,7 +447,8 @@ it then starts only with --allow-loss.`,
 				if err != nil {
 					return err
 				}
-				return sendSpec(cmd.Context(), s, queries, args[0], spec, rebuild)
+				done, err := change(queries, cmd.Context(), args[0], spec)
+				return printEdit(s, args[0], outcome, &done, err)
 			}
 			if file != "" {
 				return send(input.ReadSpec(s, file))
@@ -449,18 +463,14 @@ it then starts only with --allow-loss.`,
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the query spec, - for the standard input")
 	cli.SingleValued(c.Flags(), "file")
 	c.Flags().BoolVar(&rebuild, "rebuild", false, "compute the results again, from the start of the sources")
+	c.Flags().BoolVar(&replace, "replace", false, "compute the state again, and take over without repeating rows")
 	cli.AllowLossFlag(c.Flags(), &allowLoss)
 	nodeFlag(c, &node, "its present one")
 	return c
 }
 
-// sendSpec changes the spec of a query.
-func sendSpec(ctx context.Context, s *cli.Session, q client.Queries, name string, spec []byte, rebuild bool) error {
-	change, outcome := client.Queries.Edit, "has the new spec"
-	if rebuild {
-		change, outcome = client.Queries.Rebuild, "is being rebuilt"
-	}
-	done, err := change(q, ctx, name, spec)
+// printEdit prints the answer to a new spec. outcome says what has happened to the query, unless the answer differs.
+func printEdit(s *cli.Session, name, outcome string, done *client.Accepted, err error) error {
 	if done.Rebuilding != nil && !*done.Rebuilding {
 		outcome = "has this spec, and is not being rebuilt"
 	}

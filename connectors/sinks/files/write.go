@@ -99,6 +99,7 @@ func (t *writer) loadProgress() error {
 	}
 	t.version = doc.Version
 	if doc.Version == 0 {
+		t.saved.From = t.Start
 		t.saved.Base, err = t.Base()
 		return err
 	}
@@ -145,7 +146,7 @@ func (t *writer) Write(ctx context.Context, _ log.Offset) error {
 	if err != nil {
 		return err
 	}
-	first := t.saved.From == 0
+	first := t.saved.From == t.Start
 	if err := t.inTurn(ctx, func() error { return t.begin(ctx, end) }); err != nil {
 		return err
 	}

@@ -44,23 +44,39 @@ func (w *writer) KeysOf(v *sink.Version) sink.RowKeys {
 
 // Sweep writes a record with a null value for each stale key.
 func (w *writer) Sweep(ctx context.Context, s *sink.Sweep) (deleted int64, err error) {
+	err = w.withSweptKeys(ctx, func(ctx context.Context) error {
+		return s.EachStale(ctx, func(_ *sink.Version, rows []sink.SweptRow) error {
+			deleted += int64(len(rows))
+			return w.deleteKeys(ctx, rows)
+		})
+	})
+	return deleted, err
+}
+
+// OmitRepeats implements sink.DifferenceWriter.
+func (w *writer) OmitRepeats(ctx context.Context, s *sink.Sweep) error {
+	return w.withSweptKeys(ctx, func(ctx context.Context) (err error) {
+		w.encoder.Omitted, err = s.Repeats(ctx, func(*sink.Version) bool { return true })
+		return err
+	})
+}
+
+// withSweptKeys loads the schemas of the keys that KeysOf has returned, and calls compare.
+func (w *writer) withSweptKeys(ctx context.Context, compare func(context.Context) error) error {
 	// A sweep passes over rows whose key fails. A failed translation has to end it, or a live key could count as stale.
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	for _, keys := range w.swept {
 		if err := w.openKeys(ctx, keys, abort); err != nil {
-			return 0, waits(err)
+			return waits(err)
 		}
 	}
 	w.swept = nil
-	err = s.EachStale(ctx, func(_ *sink.Version, rows []sink.SweptRow) error {
-		deleted += int64(len(rows))
-		return w.deleteKeys(ctx, rows)
-	})
+	err := compare(ctx)
 	if ctx.Err() != nil {
-		return 0, waits(context.Cause(ctx))
+		return waits(context.Cause(ctx))
 	}
-	return deleted, err
+	return err
 }
 
 func (w *writer) openKeys(ctx context.Context, keys *sweptKeys, abort context.CancelCauseFunc) (err error) {

@@ -28,7 +28,7 @@ func (s *Service) Pause(ctx context.Context, name string) error {
 		return err
 	}
 	for _, q := range paused.Jobs() {
-		if r := s.runner.Find(q.ID); r != nil && err == nil {
+		if r := s.runner.Find(q.ID); r != nil && err == nil && !q.RunsWhilePaused() {
 			err = s.waitPaused(ctx, name, r)
 		}
 	}
@@ -132,7 +132,8 @@ func (s *Service) Restart(ctx context.Context, name string) error {
 			return true, err
 		}
 		e := q.Entry
-		e.Discarded = s.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
+		e.Handover = nil
+		e.Discarded = s.catalogue.KeepForSweep(t, q.WithEntry(e), slices.Concat(q.Discarded, q.WithEarlier()))
 		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted, e.Truncated = nil, nil, "", nil, true, nil
 		if err := s.compiler.refreshDependencies(authz.Unrestricted(ctx), q, &e.Version); err != nil {
 			return true, err

@@ -24,7 +24,7 @@ import (
 //	Retire    records the end offsets of the old logs; consumers then continue in the logs of the new version
 //
 // Rebuild performs the first phase, and the rebuilder the other two. Afterwards, package sweep deletes the stale
-// keys from the target of a keyed sink.
+// keys from the target of a keyed sink. Replace adds a handover to these phases, see handover.go.
 
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
 // continues to run until the new one has caught up. The spec may be the one that the query already has.
@@ -54,8 +54,8 @@ func (s *Service) Rebuild(
 			return spec.Differences(v.Spec, text) == nil && !s.isOutdated(ctx, v, next)
 		}
 		building := s.rebuildOf(q)
-		builds := building != nil && isNext(building) && s.placer.onRequestedNode(ctx, building) &&
-			!correctsResults(ctx, next, building)
+		builds := building != nil && building.Handover == nil && isNext(building) &&
+			s.placer.onRequestedNode(ctx, building) && !correctsResults(ctx, next, building)
 		if existing = builds && !s.statuses.HasFailed(building); existing {
 			return putText(t, q, body)
 		}
@@ -100,6 +100,7 @@ func (s *Service) Rebuild(
 type allowLossKey struct{}
 
 // AllowingLoss returns a context in which Rebuild starts a rebuild that may lose rows, even if the spec is unchanged.
+// Replace then accepts losses too.
 func AllowingLoss(ctx context.Context) context.Context {
 	return context.WithValue(ctx, allowLossKey{}, true)
 }

@@ -70,6 +70,7 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 		case <-changed:
 		case <-moved:
 		case <-rb.runner.TablesChanged():
+		case <-rb.runner.HandoverChanged():
 		case <-poll:
 		}
 	}
@@ -95,8 +96,11 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 	if changed, err := rb.followTables(ctx, q); changed || err != nil {
 		return false, err
 	}
-	if q.Rebuild == nil || q.Paused || rb.blockedMonitor(q.Rebuild) != nil {
+	if q.Rebuild == nil || !runsRebuild(q) || rb.blockedMonitor(q.Rebuild) != nil {
 		return true, nil
+	}
+	if q.Rebuild.Handover != nil {
+		return false, rb.advanceHandover(ctx, q)
 	}
 	ready, err := rb.rebuildHasCaughtUp(q)
 	if err != nil || !ready {
@@ -104,6 +108,9 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 	}
 	return false, rb.replace(ctx, q)
 }
+
+// runsRebuild reports whether the new version of q has a job.
+func runsRebuild(q *catalogue.Query) bool { return !q.Paused || q.Rebuild.RunsWhilePaused() }
 
 // retire closes the logs of version v, which a rebuild has replaced. It first fences off the sinks of the query
 // versions in sinkVersions, so that those sinks cannot append more rejected rows to v's dead-letter log.
@@ -158,8 +165,11 @@ func (rb *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
 		if fault.KindOf(err) == fault.NotFound {
 			return true, nil
 		}
-		if err != nil || now.Paused || now.Rebuild == nil || now.Rebuild.ID != q.Rebuild.ID {
+		if err != nil || now.Rebuild == nil || now.Rebuild.ID != q.Rebuild.ID || !runsRebuild(now) {
 			return true, err
+		}
+		if q.Rebuild.Handover != nil && now.Revision != q.Revision { // the old version may be running again
+			return true, nil
 		}
 		e := now.Entry
 		e.Run = cmp.Or(e.Run, e.ID)
@@ -168,6 +178,10 @@ func (rb *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
 		e.Earlier = append(slices.Clone(e.Earlier), old)
 		for i := range e.Earlier {
 			e.Earlier[i].Sweep = cmp.Or(e.Earlier[i].Sweep, catalogue.SweepDue)
+			// The old version has left the keys of earlier ones alone, and so does the one that continues it.
+			if now.Rebuild.Handover != nil && i < len(now.Earlier) && now.KeyedSink() != nil && !now.Sweeps() {
+				e.Earlier[i].Sweep = catalogue.SweepDone
+			}
 		}
 		e.Discarded = rb.catalogue.KeepForSweep(t, now.Rebuild, now.Discarded)
 		e.Version, e.Rebuild = *e.Rebuild, nil

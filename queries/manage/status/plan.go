@@ -11,6 +11,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/plan/explain"
 	"leat/queries/results"
+	"leat/queries/sink"
 	"leat/queries/stored/catalogue"
 )
 
@@ -78,7 +79,8 @@ func (sr *Reader) stepStats(q *catalogue.Query, sinks []SinkStatus) (map[string]
 		case output.Dead:
 			in = saved.Rows.DeadLettered + saved.Rows.FailedPanes
 		}
-		parts, err := results.PartsOf(sr.docs, q, s.Log)
+		at := slices.IndexFunc(q.Sinks, func(to sink.Sink) bool { return to.Log == s.Log })
+		parts, err := results.PartsOfSink(sr.docs, q, &q.Sinks[at])
 		if err != nil {
 			return nil, err
 		}

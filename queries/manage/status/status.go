@@ -308,8 +308,8 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 	if err := sr.addWaits(&s, q, r, &saved); err != nil {
 		return s, err
 	}
-	if text := runner.ReplayWarning(sr.topics, q, &saved); text != "" && s.State != runner.StateRunning {
-		s.Warnings = append(slices.Clip(s.Warnings), text)
+	if s.State != runner.StateRunning {
+		s.Warnings = append(slices.Clip(s.Warnings), sr.stoppedWarnings(q, &saved)...)
 	}
 	s.Warnings = append(slices.Clip(s.Warnings), q.KeyWarnings()...)
 	s.Warnings = append(s.Warnings, authz.CreatorWarnings(q)...)
@@ -323,6 +323,12 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 		s.Warnings = append(slices.Clip(s.Warnings), sr.config.Tables.TextWarnings(q)...)
 	}
 	return s, err
+}
+
+// stoppedWarnings returns the warnings about a query that has stopped at an awkward checkpoint.
+func (sr *Reader) stoppedWarnings(q *catalogue.Query, saved *checkpoint.Checkpoint) []string {
+	texts := []string{runner.ReplayWarning(sr.topics, q, saved), q.HandoverWarning(saved)}
+	return slices.DeleteFunc(texts, func(text string) bool { return text == "" })
 }
 
 // HasFailed reports whether the job of a version has failed. It is false if the status cannot be read.
@@ -414,7 +420,7 @@ func (sr *Reader) addVersions(s *Status, q *catalogue.Query, withAges bool) erro
 	if err != nil {
 		return err
 	}
-	s.ResultsFrom = parts.Last().Base
+	s.ResultsFrom = parts.Last().Base + parts.Last().From
 	replacing := q.Rebuild
 	// If the previous version is still writing results, report the current version as a rebuild in progress.
 	if parts.Last().Topic != output.Results.Topic(q.ID) {
@@ -433,7 +439,7 @@ func (sr *Reader) addVersions(s *Status, q *catalogue.Query, withAges bool) erro
 func (sr *Reader) sinkStatus(q *catalogue.Query, errors map[string]string) ([]SinkStatus, error) {
 	var list []SinkStatus
 	for _, to := range q.Sinks {
-		parts, err := results.PartsOf(sr.docs, q, to.Log)
+		parts, err := results.PartsOfSink(sr.docs, q, &to)
 		if err != nil {
 			return nil, err
 		}

@@ -166,6 +166,11 @@ func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
 	if err != nil || saved.Ends == nil {
 		return err
 	}
+	if next := q.WithEarlier()[1]; next.Handover != nil { // it reads the checkpoint until it has taken over
+		if own, _, err := checkpoint.Load(t.Docs, next.Shard, next.ID); err != nil || next.AwaitsTakeover(&own) {
+			return err
+		}
+	}
 	for of, end := range saved.Ends {
 		if p, err := t.Topics.Partition(of.Topic(oldest.ID), 0); end > 0 && (err != nil || p.First < end) {
 			return err
@@ -182,7 +187,7 @@ func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
 			e.Before = map[output.Log]log.Offset{}
 		}
 		for of, end := range saved.Ends {
-			e.Before[of] += end
+			e.Before[of] += end - oldest.BackfillEnd(&saved, of)
 		}
 		t.Catalogue.PutCleanup(txn, oldest)
 		return false, catalogue.Put(txn, e)

@@ -31,6 +31,10 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 	if len(saved.Sources) > len(earlier.Parsed.Topics()) { // its state did not fit its plan
 		return math.MaxInt64, nil
 	}
+	own, _, err := checkpoint.Load(s.Docs, q.Shard, q.ID)
+	if err != nil {
+		return 0, err
+	}
 	sources := plan.SourcesOf(q.Parsed)
 	var p *plan.Plan
 	missed := dataflow.MinTime // the highest event time that a record may have which q has not read
@@ -48,6 +52,11 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 		}
 		for partition, progress := range read.Partitions {
 			start, err := startOf(s.Topics, &sources[now], int32(partition))
+			if q.Handover != nil && now < len(own.Sources) && partition < len(own.Sources[now].Partitions) {
+				if start = own.Sources[now].Partitions[partition].From; start <= progress.From {
+					continue
+				}
+			}
 			switch {
 			case err != nil:
 				return 0, err

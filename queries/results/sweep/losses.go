@@ -63,7 +63,13 @@ func Warning(query, loss string) string {
 // may not cover these, so their topics are not named. lacksRecords is false if rows would only be repeated.
 func (l Losses) WithReaders(q, next *catalogue.Query) (losses []string, lacksRecords bool) {
 	records, repeats := l.of(q, next, "", nil)
-	losses, lacksRecords = []string{records, repeats}, records != ""
+	ofReaders, readersLack := l.ofReaders(q)
+	losses = slices.DeleteFunc([]string{records, repeats}, func(loss string) bool { return loss == "" })
+	return append(losses, ofReaders...), records != "" || readersLack
+}
+
+// ofReaders is the part of WithReaders that concerns the queries that read q.
+func (l Losses) ofReaders(q *catalogue.Query) (losses []string, lacksRecords bool) {
 	rerun := []string{q.Name}
 	readers, _ := l.Catalogue.Dependents(q.Name)
 	for _, r := range readers {
@@ -77,7 +83,7 @@ func (l Losses) WithReaders(q, next *catalogue.Query) (losses []string, lacksRec
 		}
 		rerun = append(rerun, r.Name)
 	}
-	return slices.DeleteFunc(losses, func(loss string) bool { return loss == "" }), lacksRecords
+	return losses, lacksRecords
 }
 
 // sweptKeys returns a warning for each sink that deletes keys for good. It leaves out what it cannot read.

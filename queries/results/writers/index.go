@@ -112,7 +112,7 @@ func (x *Index) computedRows(ctx context.Context, s catalogue.Sink) (log.Offset,
 	if err := x.topics.Barrier(readscope.Without(ctx), s.Version.Shard); err != nil {
 		return 0, err
 	}
-	parts, err := results.PartsOf(x.docs, s.Version, s.To.Log)
+	parts, err := results.PartsOfSink(x.docs, s.Version, &s.To)
 	if err != nil {
 		return 0, err
 	}

@@ -101,8 +101,9 @@ type writer struct {
 	version uint64 // of its document
 	batch   batch
 
-	keys *namespaceKeys
-	buf  []byte
+	omitted sink.Omitted
+	keys    *namespaceKeys
+	buf     []byte
 }
 
 // batch is the content of the next transaction.
@@ -113,7 +114,7 @@ type batch struct {
 	next progress
 }
 
-var _ sink.KeyedWriter = (*writer)(nil)
+var _ sink.DifferenceWriter = (*writer)(nil)
 
 func (t *writer) Open(ctx context.Context) error {
 	t.shard, t.prefix = t.Spaces.Space(t.Sink.Namespace)
@@ -125,7 +126,7 @@ func (t *writer) Open(ctx context.Context) error {
 	if doc.Version == 0 {
 		// Write no rows yet: if this transaction arrives after the query has been deleted, it
 		// must not add any.
-		t.begin(progress{KV: t.Sink.Namespace})
+		t.begin(progress{KV: t.Sink.Namespace, Next: t.Start})
 		return t.commit(ctx)
 	}
 	t.version = doc.Version
@@ -170,6 +171,9 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 func (t *writer) add(first log.Offset, values, keys [][]byte) {
 	t.keys.Decode(values)
 	for row, value := range values {
+		if t.omitted.Has(first + log.Offset(row)) {
+			continue
+		}
 		if err := t.put(row, value, output.IsWithdrawal(keys[row])); err != nil {
 			t.batch.next.Skipped++
 			t.batch.next.LastSkip = sink.NewSkip(first+log.Offset(row), err)

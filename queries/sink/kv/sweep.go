@@ -61,3 +61,9 @@ func (t *writer) owns(v *sink.Version, r *sink.SweptRow) (bool, error) {
 	unknown := !r.Written || t.Spaces.Check(string(r.Key), r.Value) != nil || v.View.To > v.View.From && !v.Sink.Unique
 	return unknown || bytes.Equal(doc.Value, r.Value), nil
 }
+
+// OmitRepeats implements sink.DifferenceWriter.
+func (t *writer) OmitRepeats(ctx context.Context, s *sink.Sweep) (err error) {
+	t.omitted, err = s.Repeats(ctx, func(*sink.Version) bool { return true })
+	return err
+}

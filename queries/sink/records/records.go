@@ -24,6 +24,8 @@ type Row struct {
 
 // Encoder reads the log of a sink, and encodes its rows. It is not safe for concurrent use.
 type Encoder struct {
+	Omitted sink.Omitted // the records that Read passes over
+
 	config  sink.Config
 	formats sink.Formats
 	keys    sink.RowKeys       // nil unless the sink computes keys
@@ -148,7 +150,7 @@ func (e *Encoder) encodeAll(first log.Offset, values, logKeys [][]byte, take fun
 	}
 	r := &e.row
 	for i, value := range values {
-		if e.config.Sink.Omits(logKeys[i]) {
+		if e.config.Sink.Omits(logKeys[i]) || e.Omitted.Has(first+log.Offset(i)) {
 			continue
 		}
 		*r = Row{Offset: first + log.Offset(i), LogKey: logKeys[i]}

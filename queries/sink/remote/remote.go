@@ -78,17 +78,16 @@ type Writer struct {
 // Load loads the progress. found is false if there is none.
 func (t *Writer) Load() (found bool, err error) {
 	doc, err := t.Docs.Doc(t.Shard, sink.ProgressKey(t.ID, t.Sink.Log))
-	if err != nil || doc.Version == 0 {
-		return false, err
+	if found = err == nil && doc.Version != 0; found {
+		t.version = doc.Version
+		t.Saved, err = bus.DecodeDoc[Progress](doc)
 	}
-	t.version = doc.Version
-	if t.Saved, err = bus.DecodeDoc[Progress](doc); err != nil {
-		return true, err
+	// Retire may have written the document before the first pump did.
+	t.Saved.From, t.Saved.End = max(t.Saved.From, t.Start), max(t.Saved.End, t.Start)
+	if err == nil && found && t.Retired() {
+		err = fault.New(fault.Conflict, "fenced", "another version of the query has taken over")
 	}
-	if t.Retired() {
-		return true, fault.New(fault.Conflict, "fenced", "another version of the query has taken over")
-	}
-	return true, nil
+	return found, err
 }
 
 // Retired reports whether the log for the dead letters has got its end.
@@ -121,7 +120,7 @@ func (t *Writer) Save(ctx context.Context, next Progress, letters log.Block) err
 	if err != nil {
 		return err
 	}
-	if next.From == t.Saved.End && (next.From == 0 || restored) {
+	if next.From == t.Saved.End && (next.From == t.Start || restored) {
 		next.Run = NewRun()
 	}
 	next.Diverged = next.Diverged || restored && t.version != 0 && t.Owner != ""

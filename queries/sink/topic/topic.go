@@ -132,7 +132,7 @@ type writer struct {
 	keyRefusals map[string]int  // how many it has logged, by source topic
 }
 
-var _ sink.KeyedWriter = (*writer)(nil)
+var _ sink.DifferenceWriter = (*writer)(nil)
 
 func (t *writer) Open(ctx context.Context) (err error) {
 	if t.encoder, err = records.NewEncoder(ctx, t.Config, t.Formats); err != nil {

@@ -107,6 +107,8 @@ type Version struct {
 	// Sweep says whether the keys that only this version has written are still in its sink. It is absent in the current
 	// version, and in those that release 0.3 or an older one has replaced.
 	Sweep SweepState `json:"sweep,omitempty"`
+	// Handover is set if the version takes over from the one before it, without repeating its rows.
+	Handover *Handover `json:"handover,omitempty"`
 }
 
 // Semantics returns what the plan of the version keeps from its creation.

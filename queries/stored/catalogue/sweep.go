@@ -50,10 +50,12 @@ func (q *Query) AppendingSink() *sink.Sink {
 }
 
 // Sweeps reports whether the view of a version defines the keys of its sink. It does not if the version begins at the
-// end of a source, because it then continues the earlier results and does not replace them.
+// end of a source, because it then continues the earlier results and does not replace them. A version with a
+// handover begins where its predecessor began.
 func (q *Query) Sweeps() bool {
+	isLatest := func(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest }
 	return q.KeyedSink() != nil && q.Parsed.Rows.HasView() &&
-		!slices.ContainsFunc(q.Parsed.Topics(), func(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest })
+		(q.Handover != nil || !slices.ContainsFunc(q.Parsed.Topics(), isLatest))
 }
 
 // inherits reports whether a version sweeps the target to which another one has written keys.

@@ -36,6 +36,7 @@ type timedOperators interface {
 // NowKeeper maintains the value of now(). The zero value serves a query that does not use now().
 type NowKeeper struct {
 	dataflow.Now
+	Given     *dataflow.Time // if it is not nil, now() advances to this time, and the inputs are not polled
 	operators timedOperators // the operators that depend on now(); nil if there are none
 	sources   timeSources    // the inputs from which now() is derived; nil if now() is fixed or unused
 	readers   *input.Sources // how far the job has read each input
@@ -73,6 +74,10 @@ func hasFixedTime(p *plan.Plan, transient bool) bool {
 // ask advances now() to the time up to which all inputs are complete. It returns the inputs' estimated current time, or
 // MinTime if an input has not answered.
 func (k *NowKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataflow.Time, err error) {
+	if k.Given != nil {
+		k.Time = max(k.Time, *k.Given)
+		return dataflow.MinTime, nil
+	}
 	var all completeness
 	answered, err := askSources(ctx, func(ctx context.Context) (err error) {
 		all, err = k.sources.completeUpTo(ctx, k.readers.Positions(), wanted)

@@ -18,7 +18,7 @@ import (
 // Reader reads one partition of a job's input. Only one goroutine may use it at a time.
 //
 // Other packages may write only these fields: package cuts sets Limit and Gap, package eventtime sets Marker and
-// Guided, and the job sets Until and NeedsOwnStep.
+// Guided, and the job sets Until, Handover and NeedsOwnStep.
 type Reader struct {
 	Source     *plan.Source
 	Input      int // index of Source in Plan.Sources
@@ -28,6 +28,7 @@ type Reader struct {
 	Stop       log.Offset  // the offset at which a bounded run ends; -1 for a continuous run
 	Limit      log.Offset  // the offset of the current cut; -1 if reading is not limited by cuts
 	Until      *log.Offset // the offset at which replay for state recovery ends; nil if not replaying
+	Handover   *log.Offset // the offset up to which the predecessor of the job has read; nil if there is none
 	Compacted  bool        // whether the partition is compacted, as of the last Refresh
 	Withheld   bool        // whether an open transaction kept records from being read, as of the last Refresh
 	Gap        bool        // whether records before the current cut may be missing, for example due to compaction
@@ -118,7 +119,8 @@ func (r *Reader) UnreadBytes() int64 {
 	return max(r.grown, int64(r.Backlog())*(average+RecordOverhead))
 }
 
-// Bound returns the offset at which reading currently stops (exclusive): the lowest of Stop, Limit and Until.
+// Bound returns the offset at which reading currently stops (exclusive): the lowest of Stop, Limit, Until and
+// Handover.
 func (r *Reader) Bound() log.Offset {
 	bound := log.Offset(math.MaxInt64)
 	if r.Stop >= 0 {
@@ -130,8 +132,14 @@ func (r *Reader) Bound() log.Offset {
 	if r.Until != nil {
 		bound = min(bound, *r.Until)
 	}
+	if r.Handover != nil {
+		bound = min(bound, *r.Handover)
+	}
 	return bound
 }
+
+// AwaitsHandover reports whether r has reached Handover.
+func (r *Reader) AwaitsHandover() bool { return r.Handover != nil && r.Next >= *r.Handover }
 
 // skipTo advances r to the given offset, past records that are aborted or that compaction has removed.
 func (r *Reader) skipTo(next log.Offset) {

@@ -48,7 +48,7 @@ func (u *Runner) saveDeferred(
 	}
 	p.MaxStateBytes, p.MaxDiskBytes = 0, 0
 	config.Plan, config.StateNumbers, config.Origin = p, original.StateNumbers, origin
-	config.Owner += saveJobSuffix
+	config.Owner, config.Halt = config.Owner+saveJobSuffix, nil
 	return engine.NewJob(config).SaveDeferred(ctx)
 }
 
@@ -111,5 +111,11 @@ func (u *Runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt in
 	if err != nil {
 		return err
 	}
-	return u.saveDeferred(ctx, q, u.jobConfig(q, p, attempt), saved.Deferred.Origin)
+	config := u.jobConfig(q, p, attempt)
+	if q.AwaitsTakeover(&saved) {
+		if config.Predecessor, _, err = u.describePredecessor(q, newHandover()); err != nil {
+			return err
+		}
+	}
+	return u.saveDeferred(ctx, q, config, saved.Deferred.Origin)
 }

@@ -36,7 +36,7 @@ func (u *Runner) startSinks(r *Run, q *catalogue.Query) {
 	}
 	for _, at := range order {
 		r.Go(func(context.Context) { // the sinks keep running after the job has ended
-			if !r.awaitAdmission() {
+			if !r.awaitAdmission() || !u.awaitTakeover(r) {
 				return
 			}
 			for _, s := range sinks[at] {
@@ -50,13 +50,17 @@ func (u *Runner) startSinks(r *Run, q *catalogue.Query) {
 // written. A permanent error makes the query fail, unless s belongs to a replaced version.
 func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	v, to := s.Version, s.To
-	end, ok := u.awaitLogEnd(r, s)
-	if !ok || end == 0 {
+	backfillEnd, end, ok := u.awaitRange(r, s)
+	start := backfillEnd
+	if v.GetsBackfill(&to) {
+		start = 0
+	}
+	if !ok || end <= start {
 		return
 	}
 	config := sink.Config{
-		ID: v.ID, Shard: v.Shard, Sink: to, End: end, Logs: u.topics, Docs: u.docs,
-		DeadLetters: r.query.ID, RunShard: r.query.Shard, FirstName: v.FirstName,
+		ID: v.ID, Shard: v.Shard, Sink: to, Start: start, BackfillEnd: backfillEnd, End: end,
+		Logs: u.topics, Docs: u.docs, DeadLetters: r.query.ID, RunShard: r.query.Shard, FirstName: v.FirstName,
 		Spaces: u.config.Spaces, Driver: u.Driver(&to.Target), Name: v.Name,
 		Patience: &sink.Patience{}, Clock: u.node.Clock,
 		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, LossyKeyText: v.Rules().LossyKeyText,
@@ -122,25 +126,39 @@ func (r rounds) Whole() (*log.Offset, error) {
 
 func (r rounds) Changed() <-chan struct{} { return r.docs.DocsChanged(r.version.Shard) }
 
-// awaitLogEnd waits until the final offset of a replaced version's log is known. For the current version, endOffset is
-// math.MaxInt64. ok is false if the run is stopped first.
-func (u *Runner) awaitLogEnd(r *Run, s catalogue.Sink) (endOffset log.Offset, ok bool) {
-	if s.Version.Role != catalogue.Replaced {
-		return math.MaxInt64, true
+// awaitRange returns the ends of the backfill and of the log of a sink. For a replaced version it waits until the end
+// of the log is known. For the current version, end is math.MaxInt64. ok is false if the run is stopped first.
+func (u *Runner) awaitRange(r *Run, s catalogue.Sink) (backfillEnd, end log.Offset, ok bool) {
+	v := s.Version
+	if v.Role != catalogue.Replaced && v.Handover == nil {
+		return 0, math.MaxInt64, true
 	}
+	saved, ok := u.awaitCheckpoint(r, v, func(c *checkpoint.Checkpoint) bool {
+		return c.Ends != nil || v.Role != catalogue.Replaced && c.TookOver != nil
+	})
+	backfillEnd = v.BackfillEnd(&saved, s.To.Log)
+	if v.Role != catalogue.Replaced {
+		return backfillEnd, math.MaxInt64, ok
+	}
+	return backfillEnd, saved.Ends[s.To.Log], ok
+}
+
+// awaitCheckpoint waits until a condition is true of the checkpoint of v. ok is false if the run is stopped first.
+func (u *Runner) awaitCheckpoint(
+	r *Run, v *catalogue.Query, is func(*checkpoint.Checkpoint) bool,
+) (_ checkpoint.Checkpoint, ok bool) {
 	for {
-		changed := u.docs.DocsChanged(s.Version.Shard)
-		saved, _, err := checkpoint.Load(u.docs, s.Version.Shard, s.Version.ID)
+		changed := u.docs.DocsChanged(v.Shard)
+		saved, _, err := checkpoint.Load(u.docs, v.Shard, v.ID)
 		if err != nil {
-			u.node.Logger.Debug("queries: the checkpoint of a replaced version could not be read",
-				"query", r.query.Name, "err", err)
-		} else if saved.Ends != nil {
-			return saved.Ends[s.To.Log], true
+			u.node.Logger.Debug("queries: the checkpoint of a version could not be read", "query", r.query.Name, "err", err)
+		} else if is(&saved) {
+			return saved, true
 		}
 		select {
 		case <-changed:
 		case <-r.Context().Done():
-			return 0, false
+			return saved, false
 		}
 	}
 }

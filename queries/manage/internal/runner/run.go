@@ -35,6 +35,7 @@ type Run struct {
 	read                  chan struct{} // closed by markRead once a downstream query reads this query
 	markRead              func()
 	monitor               *monitor.Monitor
+	handover              *handover
 	ticket                *turns.Ticket
 	// earlier holds the query's previous versions whose results the sinks have not yet drained. Only the supervisor's
 	// goroutine accesses this field.
@@ -50,7 +51,8 @@ func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock bus.Clock) *Run 
 	read := make(chan struct{})
 	return &Run{
 		read: read, markRead: sync.OnceFunc(func() { close(read) }),
-		Group: g, query: q, ended: make(chan struct{}), state: StateRunning,
+		handover: newHandover(),
+		Group:    g, query: q, ended: make(chan struct{}), state: StateRunning,
 		admitted: make(chan struct{}), crashCounted: make(chan struct{}, 1),
 		waiters: map[log.Offset]chan struct{}{}, monitor: monitor.New(monitor.SubjectOf(q), clock),
 	}

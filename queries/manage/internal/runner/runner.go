@@ -83,6 +83,8 @@ type Runner struct {
 	saves   *supervisor.Supervisor[struct{}] // tasks that recompute and save the unsaved state of paused queries
 	// tablesChanged is signaled when a job finds that its source tables have changed.
 	tablesChanged chan struct{}
+	// handedOver is signaled when a job has halted, or has reached a predecessor that is halting.
+	handedOver chan struct{}
 }
 
 // New returns a Runner. Nothing runs before Run is called.
@@ -91,7 +93,7 @@ func New(c Config) *Runner {
 		config: c, node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue,
 		buffers: newBuffers(&c), turns: turns.NewAllowance(c.CommitRate), guard: newCrashGuard(&c),
 		runs: supervisor.New[*Run](c.Node), saves: supervisor.New[struct{}](c.Node),
-		tablesChanged: make(chan struct{}, 1),
+		tablesChanged: make(chan struct{}, 1), handedOver: make(chan struct{}, 1),
 	}
 }
 
@@ -123,6 +125,7 @@ func (u *Runner) Driver(to *sink.Target) sink.Driver {
 func (u *Runner) TablesChanged() <-chan struct{} { return u.tablesChanged }
 
 // Apply starts and stops runs, so that exactly the unpaused queries in list whose shard this node leads are running.
+// A paused query may have a version that runs until it has taken over.
 func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
 	var tasks []supervisor.Task[*Run]
 	var saves []supervisor.Task[struct{}]
@@ -134,7 +137,7 @@ func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
 	}
 	for _, q := range list {
 		for _, v := range q.Jobs() {
-			if q.Paused {
+			if q.Paused && !v.RunsWhilePaused() {
 				saves = append(saves, u.saveTask(v))
 			} else {
 				tasks = append(tasks, u.task(v, hasReaders[v.Name]))
@@ -163,7 +166,7 @@ func (u *Runner) task(q *catalogue.Query, hasReaders bool) supervisor.Task[*Run]
 			r.Go(func(context.Context) { u.publish(r) })
 			return r
 		},
-		Outdated: func(r *Run) bool { return r.hasMoved(q.Earlier) || r.isRenamed(q) },
+		Outdated: func(r *Run) bool { return r.hasMoved(q.Earlier) || r.isRenamed(q) || r.haltsInVain(q) },
 		Update:   func(r *Run) { u.update(r, q, hasReaders) },
 		Stopped:  u.guard.unregister,
 	}
@@ -172,7 +175,8 @@ func (u *Runner) task(q *catalogue.Query, hasReaders bool) supervisor.Task[*Run]
 // update applies q, the query's latest catalogue entry, to run r. It starts the sinks once r's version has become the
 // current one. It must not block, so it must not read the catalogue, which may take a call to another node.
 func (u *Runner) update(r *Run, q *catalogue.Query, hasReaders bool) {
-	if q.Role == catalogue.Current && r.current.CompareAndSwap(false, true) {
+	r.handover.update(q)
+	if q.Role == catalogue.Current && r.current.CompareAndSwap(false, true) && !q.Paused {
 		u.startSinks(r, q)
 	}
 	if hasReaders {
@@ -217,7 +221,7 @@ func (u *Runner) supervise(r *Run) {
 		Try: func() (progressed bool, err error) {
 			began := u.node.Clock.Now()
 			attempt++
-			err = u.ignoreIfOutdated(r, u.runJob(r, attempt))
+			err = u.ignoreIfOutdated(r, u.waitIfHalted(r, u.runJob(r, attempt)))
 			return u.node.Clock.Now().Sub(began) > time.Minute, err
 		},
 		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.shouldReclaim(err) },
@@ -266,6 +270,9 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 		return err // a completed query needs no job, and its input may have been deleted
 	}
 	r.generationBeforeClaim.Store(saved.Generation)
+	if r.needsNoJobToHalt(&saved) {
+		return engine.ErrHalted
+	}
 	failed, err := storedfailure.Load(u.docs, r.query, saved.Generation)
 	if err != nil {
 		return err
@@ -287,7 +294,10 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 	r.monitor.WatchRecords(u.topics, p)
 	config := u.jobConfig(r.query, p, attempt)
 	config.Topics, config.Writers, config.Values = topics, writers, engine.BindValues(r.Context(), u.config.Values)
-	config.Turns = r.ticket
+	config.Turns, config.Halt = r.ticket, r.handover.halt
+	if config.Predecessor, err = u.predecessorOf(r, &saved); err != nil {
+		return err
+	}
 	config.SkipDeleted = failed.Deleted && failed.Resumes < r.query.Resumes
 	config.Report, config.Read, config.Yields = u.reporter(r), r.read, func() bool { return !r.current.Load() }
 	// If the query was edited while it had unsaved state, first recompute that state with the old spec.

@@ -24,7 +24,7 @@ func (f sinkQuery) Base() (log.Offset, error) {
 	if err != nil {
 		return 0, fault.New(fault.Unavailable, "not_ready", "look up the query: %v", err)
 	}
-	parts, err := results.PartsOf(f.runner.docs, q, f.To.Log)
+	parts, err := results.PartsOfSink(f.runner.docs, q, &f.To)
 	if err != nil {
 		return 0, err
 	}

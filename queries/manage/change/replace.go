@@ -1,0 +1,191 @@
+package change
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"strings"
+
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/howto"
+	"leat/log/bus"
+	"leat/queries/plan"
+	"leat/queries/results/sweep"
+	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
+)
+
+// Replace is like Rebuild, but the new version takes over where the current one ends, see handover.go. The results and
+// the sinks without a key therefore get no row twice, and miss none. A paused query is replaced too, and stays paused.
+//
+// If the query already has the spec, nothing is rebuilt, and a rebuild with another spec is cancelled. One of the
+// warnings then satisfies SaysNotRebuilt.
+//
+// Besides the errors of Rebuild, there are two of kind Conflict. "rows_lost" means that rows would be lost or repeated;
+// a context from AllowingLoss turns that into warnings. "not_replaceable" means that no handover is possible.
+func (s *Service) Replace(
+	ctx context.Context, body []byte,
+) (name string, warnings spec.Warnings, existing bool, err error) {
+	sequence := s.catalogue.Sequence()
+	next, text, warnings, err := s.compiler.compileLatest(ctx, body)
+	if err != nil {
+		return s.handleResend(ctx, resendRebuild, body, err)
+	}
+	if node := requestedNode(ctx); node != "" {
+		return "", nil, false, fault.New(fault.Invalid, "invalid_parameter", "a query is replaced on its present node: "+
+			"%s moves it", howto.MoveQuery.For(next.Name, node)).With("parameter", "node")
+	}
+	if err := s.require(ctx, feature.Edits); err != nil {
+		return "", nil, false, err
+	}
+	var notes spec.Warnings
+	replace := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		isNext := func(v *catalogue.Query) bool {
+			return spec.Differences(v.Spec, text) == nil && !s.isOutdated(ctx, v, next)
+		}
+		notes, existing = nil, true
+		switch building := s.rebuildOf(q); {
+		case building == nil && isNext(q):
+			notes = spec.Warnings{notRebuilt + ": the query already runs with this spec"}
+			return putText(t, q, body)
+		case building == q && isNext(q):
+			return putText(t, q, body)
+		case isNext(q):
+			e := s.withoutRebuild(t, q)
+			e.Text, notes = originalText(body), spec.Warnings{rebuildCancelled}
+			return false, catalogue.Put(t, e)
+		case building == q:
+			return true, errNotReplaceable(q, "its last rebuild is still switching to the new version: try again when "+
+				howto.ShowQuery.For(q.Name)+" no longer shows a rebuild")
+		case building != nil && building.Handover != nil && isNext(building) && !s.statuses.HasFailed(building):
+			h := *building.Handover
+			s.describeRequest(ctx, q, &h)
+			e := withHandover(q, &h)
+			e.Rebuild.Text = originalText(body)
+			return reflect.DeepEqual(e.Rebuild, q.Entry.Rebuild), catalogue.Put(t, e)
+		}
+		existing = false
+		v, next, err := s.newVersion(ctx, next, text, body, sequence)
+		if err != nil {
+			return true, err
+		}
+		v.ID, v.Shard = ids.Next(), q.Shard
+		if err := s.readerGuard.checkReadersFit(ctx, q.WithVersion(v, catalogue.Building)); err != nil {
+			return true, err
+		}
+		if notes, err = s.addHandover(ctx, q, &v, next); err != nil {
+			return true, err
+		}
+		e := s.withoutRebuild(t, q)
+		e.Rebuild = &v
+		return false, catalogue.Put(t, e)
+	}
+	if err := s.catalogue.Alter(ctx, "replace", next.Name, replace); err != nil {
+		return "", nil, false, err
+	}
+	return next.Name, append(warnings, notes...), existing, nil
+}
+
+// addHandover makes v, whose plan is next, take over from the current version of q. It returns an error if that is
+// impossible, or loses rows without the caller's consent.
+func (s *Service) addHandover(
+	ctx context.Context, q *catalogue.Query, v *catalogue.Version, next *plan.Plan,
+) (warnings spec.Warnings, err error) {
+	built := q.WithVersion(*v, catalogue.Building)
+	if obstacle, err := s.handoverObstacle(q, built, next); err != nil {
+		return nil, err
+	} else if obstacle != "" {
+		return nil, errNotReplaceable(q, obstacle+": "+howto.RebuildWithSpec.For(q.Name)+" computes all rows again")
+	}
+	old, err := s.catalogue.Compile(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	v.Handover = handoverBetween(q, built, old, next)
+	s.describeRequest(ctx, q, v.Handover)
+	built = q.WithVersion(*v, catalogue.Building)
+	losses := s.losses.OfHandover(q, built, next)
+	if saved, _, err := checkpoint.Load(s.docs, q.Shard, q.ID); err != nil {
+		return nil, err
+	} else if saved.Draining && v.Handover.Halt {
+		losses = append(losses, catalogue.StoppedInOutput)
+	}
+	if old.PairsOnArrival != next.PairsOnArrival && v.Handover.SameTime && !next.Changes {
+		losses = append(losses, "only one of the two specs has a join that emits pairs without waiting for the "+
+			"watermark, so the newest pairs would be missing or repeated")
+	}
+	if len(losses) > 0 && !v.Handover.AllowLoss {
+		return nil, fault.New(fault.Conflict, "rows_lost", "replacing query %q would lose or repeat rows: %s; to "+
+			"replace it anyway, add %s", q.Name, strings.Join(losses, "; "), howto.AllowLoss).With("losses", losses)
+	}
+	for _, loss := range losses {
+		warnings = append(warnings, sweep.Warning(q.Name, loss))
+	}
+	return slices.Concat(warnings, retypedFields(ctx, s.catalogue, q, next), s.compiler.formerLabels(ctx, q, next)), nil
+}
+
+// handoverObstacle says why the version built, whose plan is next, cannot take over from q, or returns "".
+func (s *Service) handoverObstacle(q, built *catalogue.Query, next *plan.Plan) (string, error) {
+	if q.Unreadable != nil {
+		return "its stored spec cannot be read", nil
+	}
+	isBounded := func(source *spec.Source) bool { return source.UntilEnd }
+	writer, err := s.catalogue.Outdated(q)
+	switch {
+	case len(next.Sources) == 0 || slices.ContainsFunc(slices.Concat(q.Parsed.Topics(), built.Parsed.Topics()), isBounded):
+		return "a query that ends with its input has no point at which another can take over", err
+	case next.FollowsSource():
+		return "it follows the tables of a database", err
+	case writer != "" || q.Truncated != nil:
+		return "one of its inputs has just been rebuilt, restarted or truncated", err
+	}
+	return "", err
+}
+
+func errNotReplaceable(q *catalogue.Query, why string) error {
+	return fault.New(fault.Conflict, "not_replaceable", "query %q cannot be replaced, because %s", q.Name, why)
+}
+
+// handoverBetween returns the parts of a handover that follow from the two versions and their plans.
+func handoverBetween(q, built *catalogue.Query, old, next *plan.Plan) *catalogue.Handover {
+	h := &catalogue.Handover{}
+	shared, sameTimes := false, true
+	for _, source := range built.Parsed.Topics() {
+		before := slices.DeleteFunc(slices.Clone(q.Parsed.Topics()), func(s *spec.Source) bool {
+			return s.Topic != source.Topic
+		})
+		if len(before) == 0 {
+			continue
+		}
+		if source.Start.Kind != spec.StartLatest && !reflect.DeepEqual(source.Start, before[0].Start) {
+			h.OwnStart = append(h.OwnStart, source.Topic)
+		}
+		hasTime := func(s *spec.Source) bool {
+			return eventTimeOf(s) == eventTimeOf(source) && s.Instants == source.Instants
+		}
+		shared, sameTimes = true, sameTimes && slices.ContainsFunc(before, hasTime)
+	}
+	oldWaits, _ := old.Waits()
+	nextWaits, _ := next.Waits()
+	h.SameTime = shared && sameTimes && oldWaits && nextWaits
+	return h
+}
+
+func eventTimeOf(s *spec.Source) string {
+	if s.EventTime == nil {
+		return ""
+	}
+	return s.EventTime.Text
+}
+
+// describeRequest sets the parts of a handover that depend on the request and on the present state of q. A query that
+// is paused or has failed is halted at once, so that resuming it does not let the old spec process more records.
+func (s *Service) describeRequest(ctx context.Context, q *catalogue.Query, h *catalogue.Handover) {
+	h.AllowLoss = h.AllowLoss || ctx.Value(allowLossKey{}) != nil
+	h.Halt = h.Halt || q.Paused || s.statuses.HasFailed(q)
+	if q.Paused {
+		h.PausedAt = new(q.Resumes)
+	}
+}

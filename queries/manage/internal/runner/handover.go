@@ -1,0 +1,147 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"leat/internal/fault"
+	"leat/queries/engine"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/storedfailure"
+)
+
+// handover is the part of a Run that takes over from an earlier version, or makes way for a later one. Package change
+// describes the protocol.
+type handover struct {
+	halt      chan struct{} // closed by askToHalt
+	askToHalt func()
+	halted    atomic.Bool // the job has ended, and this run commits no more epochs
+
+	predecessorHalts atomic.Bool
+	lastPass         atomic.Pointer[engine.Pass]
+}
+
+func newHandover() *handover {
+	halt := make(chan struct{})
+	return &handover{halt: halt, askToHalt: sync.OnceFunc(func() { close(halt) })}
+}
+
+// update applies the latest catalogue entry of the run's version.
+func (h *handover) update(q *catalogue.Query) {
+	h.predecessorHalts.Store(q.Handover != nil && q.Handover.Halt)
+	if mustHalt(q) {
+		h.askToHalt()
+	}
+}
+
+func mustHalt(q *catalogue.Query) bool { return q.IsHalting() || q.Paused }
+
+func (h *handover) isAskedToHalt() bool {
+	select {
+	case <-h.halt:
+		return true
+	default:
+		return false
+	}
+}
+
+// haltsInVain reports whether the job was asked to halt for a handover that has since been cancelled or has failed.
+func (r *Run) haltsInVain(q *catalogue.Query) bool { return r.handover.isAskedToHalt() && !mustHalt(q) }
+
+// needsNoJobToHalt reports whether r has to halt, and its checkpoint is not in the middle of any output.
+func (r *Run) needsNoJobToHalt(saved *checkpoint.Checkpoint) bool {
+	return r.handover.isAskedToHalt() && saved.Generation > 0 && !saved.Draining && !r.query.AwaitsTakeover(saved)
+}
+
+// HasEnded reports whether the job has halted, completed or failed, so that the run commits no more epochs.
+func (r *Run) HasEnded() bool {
+	state, _ := r.State()
+	return r.handover.halted.Load() || state != StateRunning
+}
+
+// LastPass returns how far the job has followed its predecessor; nil before it has reached it for the first time.
+func (r *Run) LastPass() *engine.Pass { return r.handover.lastPass.Load() }
+
+// HandoverChanged returns a channel that receives a value when a handover may be ready for its next step.
+func (u *Runner) HandoverChanged() <-chan struct{} { return u.handedOver }
+
+func (u *Runner) signalHandover() {
+	select {
+	case u.handedOver <- struct{}{}:
+	default:
+	}
+}
+
+// waitIfHalted returns the job's error, unless the job has halted. It then blocks until r is stopped, and returns the
+// cause of the stop. The sinks keep running.
+func (u *Runner) waitIfHalted(r *Run, err error) error {
+	if !errors.Is(err, engine.ErrHalted) {
+		return err
+	}
+	r.monitor.JobEnded()
+	r.handover.halted.Store(true)
+	u.signalHandover()
+	<-r.Context().Done()
+	return context.Cause(r.Context())
+}
+
+// predecessorOf returns engine.Config.Predecessor for the job of r, whose checkpoint is saved. It waits until the
+// predecessor has chosen where it begins, or cannot do so because it is paused or has failed.
+func (u *Runner) predecessorOf(r *Run, saved *checkpoint.Checkpoint) (*engine.Predecessor, error) {
+	if !r.query.AwaitsTakeover(saved) {
+		return nil, nil
+	}
+	for {
+		p, old, err := u.describePredecessor(r.query, r.handover)
+		if err != nil {
+			return nil, err
+		}
+		changed := u.docs.DocsChanged(old.Shard)
+		_, version, err := checkpoint.Load(u.docs, old.Shard, old.ID)
+		if err != nil || version > 0 || old.Paused || storedfailure.Exists(u.docs, old) {
+			return p, err
+		}
+		select {
+		case <-r.Context().Done():
+			return nil, context.Cause(r.Context())
+		case <-changed:
+		case <-u.node.Clock.After(time.Second): // the query may have been paused
+		}
+	}
+}
+
+// describePredecessor returns the version from which v takes over, and its description for a job that reports to h.
+func (u *Runner) describePredecessor(v *catalogue.Query, h *handover) (*engine.Predecessor, *catalogue.Query, error) {
+	q, err := u.catalogue.Find(v.Name)
+	if err != nil {
+		return nil, nil, err
+	}
+	versions := q.Versions()
+	at := slices.IndexFunc(versions, func(other *catalogue.Query) bool { return other.ID == v.ID })
+	if at < 1 {
+		return nil, nil, fault.New(fault.Unavailable, "not_ready", "query %q has just been changed", v.Name)
+	}
+	return &engine.Predecessor{
+		ID: versions[at-1].ID, OwnStart: v.Handover.OwnStart, SameTime: v.Handover.SameTime,
+		IsHalting: h.predecessorHalts.Load,
+		Reached: func(p engine.Pass) {
+			h.lastPass.Store(&p)
+			u.signalHandover()
+		},
+	}, versions[at-1], nil
+}
+
+// awaitTakeover waits until the version of r has taken over, if it has to. Rows that the sinks of earlier versions
+// refuse go to its dead letters, where they must not be mistaken for the backfill. It returns false if r is stopped.
+func (u *Runner) awaitTakeover(r *Run) bool {
+	if r.query.Handover == nil {
+		return true
+	}
+	_, ok := u.awaitCheckpoint(r, r.query, func(c *checkpoint.Checkpoint) bool { return !r.query.AwaitsTakeover(c) })
+	return ok
+}

@@ -1,0 +1,93 @@
+package sweep
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/dataflow"
+	"leat/queries/output"
+	"leat/queries/plan"
+	"leat/queries/plan/statecompat"
+	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
+)
+
+// OfHandover says what is lost or repeated if next, whose plan is p, takes over from the current version of q. Records
+// that no longer exist count only if a view, the state or another query needs them. The queries that read q are rebuilt
+// without a handover. The token of the caller may not cover these, so their topics are not named.
+func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses []string) {
+	saved, _, err := checkpoint.Load(l.Docs, q.Shard, q.ID)
+	if err != nil {
+		return []string{unknownLoss(err)}
+	}
+	readers, err := l.Catalogue.Dependents(q.Name)
+	if err != nil {
+		return []string{unknownLoss(err)}
+	}
+	keepsHistory := next.Parsed.Rows.HasView() || len(readers) > 0
+	for _, source := range p.Sources {
+		if !slices.Contains(next.Handover.OwnStart, source.Topic) {
+			source.Start = spec.Start{}
+		}
+		for i, read := range q.Parsed.Topics() {
+			if read.Topic != source.Topic || i >= len(saved.Sources) {
+				continue
+			}
+			loss := l.unreadOf(source.Topic, saved.Sources[i])
+			if loss == "" && (keepsHistory || l.stateNeeds(p, next.Handover, &source, &saved)) {
+				loss = l.lostOf(&source, saved.Sources[i])
+			}
+			if loss != "" && !slices.Contains(losses, loss) {
+				losses = append(losses, loss)
+			}
+		}
+	}
+	ofReaders, _ := l.ofReaders(q)
+	return append(losses, ofReaders...)
+}
+
+// unreadOf says that records of a topic are gone which a version has yet to read, or returns "".
+func (l Losses) unreadOf(name string, read checkpoint.SourceProgress) string {
+	if topic, _ := l.Topics.Topic(name); topic.ID != read.TopicID {
+		return recreated(name)
+	}
+	for number, progress := range read.Partitions {
+		if at, err := l.Topics.Partition(name, int32(number)); err == nil && progress.Offset >= 0 &&
+			at.Deleted(progress.Offset) > 0 {
+			return fmt.Sprintf("records of topic %q were deleted before the query read them", name)
+		}
+	}
+	return ""
+}
+
+// stateNeeds reports whether the state of plan p at the checkpoint may depend on deleted records of a source. It does
+// not if it consists of joins whose watermark has released them. Their event times are taken to be no later than the
+// append time of the oldest remaining record.
+func (l Losses) stateNeeds(p *plan.Plan, h *catalogue.Handover, source *plan.Source, at *checkpoint.Checkpoint) bool {
+	nodes := p.StatefulNodes()
+	if len(nodes) == 0 {
+		return false
+	}
+	mayKeepRows := func(n statecompat.StatefulNode) bool { return !strings.HasPrefix(n.ID, "join") }
+	_, spanMs := p.Waits()
+	if !h.SameTime || source.Table || source.Static || slices.ContainsFunc(nodes, mayKeepRows) {
+		return true
+	}
+	topic, _ := l.Topics.Topic(source.Topic)
+	for number := range topic.Partitions {
+		part, err := l.Topics.Partition(source.Topic, number)
+		if err != nil || part.Compacted {
+			return true
+		}
+		if part.First == 0 {
+			continue
+		}
+		ms, ok := output.TimeAt(l.Topics, source.Topic, number, part.First)
+		if !ok || int64(dataflow.Time(ms).Plus(spanMs)) >= at.ClosedBefore(0) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,74 @@
+package catalogue
+
+import (
+	"math"
+
+	"leat/internal/howto"
+	"leat/log"
+	"leat/queries/output"
+	"leat/queries/sink"
+	"leat/queries/stored/checkpoint"
+)
+
+// Handover says how a version takes over from its predecessor, which is the version before it in the same shard. See
+// package change for the protocol. It is immutable.
+type Handover struct {
+	// OwnStart and SameTime are passed on in engine.Predecessor.
+	OwnStart []string `json:"own_start,omitempty"`
+	SameTime bool     `json:"same_time,omitempty"`
+	// Halt means that the predecessor has to read no more records.
+	Halt bool `json:"halt,omitempty"`
+	// AllowLoss lets the version take over from a predecessor that has stopped in the middle of its output.
+	AllowLoss bool `json:"allow_loss,omitempty"`
+	// PausedAt is Entry.Resumes of a query that was paused when the handover was requested.
+	PausedAt *uint64 `json:"paused_at,omitempty"`
+}
+
+// IsHalting reports whether the job of the current version has to halt, so that the next one can take over.
+func (q *Query) IsHalting() bool {
+	return q.Rebuild != nil && q.Rebuild.Handover != nil && q.Rebuild.Handover.Halt
+}
+
+// RunsWhilePaused reports whether a version of a paused query has a job, which ends when it has taken over. That is so
+// during the pause in which the handover was requested.
+func (q *Query) RunsWhilePaused() bool {
+	h := q.Handover
+	return q.Paused && h != nil && h.PausedAt != nil && *h.PausedAt == q.Resumes && (q.Crashes == nil || !q.Crashes.Paused)
+}
+
+// AwaitsTakeover reports whether a version with this checkpoint has yet to take over.
+func (q *Query) AwaitsTakeover(saved *checkpoint.Checkpoint) bool {
+	return q.Handover != nil && saved.TookOver == nil && saved.Ends == nil
+}
+
+// BackfillEnd returns the offset in a log of a version before which its rows repeat the work of its predecessor.
+func (q *Query) BackfillEnd(saved *checkpoint.Checkpoint, of output.Log) log.Offset {
+	switch {
+	case q.Handover == nil:
+		return 0
+	case saved.TookOver != nil:
+		return saved.TookOver[of]
+	case saved.Ends != nil: // a rebuild has replaced it before it took over
+		return saved.Ends[of]
+	}
+	return math.MaxInt64
+}
+
+// GetsBackfill reports whether a sink of a version needs the rows before BackfillEnd, because its target has the latest
+// row of each key.
+func (q *Query) GetsBackfill(to *sink.Sink) bool {
+	return to.Log == output.Results && q.AppendingSink() == nil
+}
+
+// StoppedInOutput says why no version can take over from one whose last checkpoint is Draining.
+const StoppedInOutput = "it has stopped while it was writing the rows of a window or a join, and would repeat some " +
+	"of them unless it is resumed first"
+
+// HandoverWarning says why the next version does not take over from a paused or failed query, or returns "".
+func (q *Query) HandoverWarning(saved *checkpoint.Checkpoint) string {
+	if !q.IsHalting() || !saved.Draining || q.Rebuild.Handover.AllowLoss {
+		return ""
+	}
+	return "the query is not replaced yet, because " + StoppedInOutput + "; to replace it anyway, send the new spec " +
+		"again with " + howto.AllowLoss
+}
