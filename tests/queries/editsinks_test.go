@@ -95,6 +95,22 @@ func TestEditOfASinkWithAKey(t *testing.T) {
 	})
 }
 
+// TestEditAddsANamespace: it gets all running groups, although the results have expired.
+func TestEditAddsANamespace(t *testing.T) {
+	t.Parallel()
+	inBubble(t, kvTarget, func(s *swept) {
+		members := totalsBy("id") + `,"results":{"ttl":"1s"}`
+		s.put(1, 10, 2, 20)
+		s.create(named("q", members))
+		s.bus.SetTime(time.Hour.Milliseconds())
+		time.Sleep(time.Hour) // virtual time
+		s.editInPlace(members)
+		s.put(3, 30)
+		s.wantView(3)
+		s.wantRebuild(named("q", members), "/sink")
+	})
+}
+
 // TestEditAddsAWebhook: the receiver gets no row from before the edit. A topic can take its place later.
 func TestEditAddsAWebhook(t *testing.T) {
 	t.Parallel()
@@ -127,6 +143,22 @@ func TestEditAddsAWebhook(t *testing.T) {
 		m.wantRebuild(hooked, "/sink")
 		m.mustEdit(named("q", wholeRows))
 		m.wantRebuild(hooked, "/sink")
+
+		// A rebuild replaces the version before its webhook has begun. Only the new version sends rows.
+		m.must(m.Changes.Delete)
+		m.create(named("q", wholeRows))
+		m.must(m.Changes.Pause)
+		m.mustEdit(hooked)
+		to.answer(http.StatusOK)
+		if _, err := m.rebuild(strings.Replace(hooked, `"sink"`, `"filter":"a > 4","sink"`, 1)); err != nil {
+			t.Fatal(err)
+		}
+		m.must(m.Changes.Resume)
+		time.Sleep(time.Minute)
+		send(`{"a":5}`)
+		if n := to.answer(http.StatusOK); n != 1 {
+			t.Errorf("%d requests after the rebuild", n)
+		}
 	})
 }
 

@@ -174,12 +174,13 @@ func (t *writer) Open(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case !found:
-		from, err := t.First(0)
-		if err != nil {
+	case !found, t.Saved.End < t.Sink.Start.From: // a rebuild may have created the progress, see remote.Retire
+		next := remote.Progress{Webhook: t.to.Origin(), Run: remote.NewRun(), Retired: t.Saved.Retired}
+		if next.From, err = t.First(0); err != nil {
 			return err
 		}
-		return t.Save(ctx, remote.Progress{Webhook: t.to.Origin(), From: from, End: from, Run: remote.NewRun()}, log.Block{})
+		next.End = next.From
+		return t.Save(ctx, next, log.Block{})
 	case t.Saved.From == t.Saved.End:
 		return nil
 	}

@@ -26,7 +26,8 @@ func (p *Plan) sinkOf(of output.Log) *sink.Sink {
 // ofSink judges the edit of the field that names the sink of a log.
 //
 // Each log has one document for the progress of its sink. A sink to a topic can take over that of another topic or of a
-// webhook. A webhook needs a log that has never had a sink. Other targets keep a part of their progress elsewhere.
+// webhook. A webhook or a namespace needs a log that has never had a sink. The progress of a namespace is in its own
+// shard, where only a query that still names it would delete it. Other targets have a part of their progress outside.
 func (s stageEdit) ofSink(of output.Log) Change {
 	old, next := s.old.sinkOf(of), s.next.sinkOf(of)
 	switch {
@@ -34,7 +35,7 @@ func (s stageEdit) ofSink(of output.Log) Change {
 		return kept(fromNowOn)
 	case old != nil && next != nil && old.String() == next.String():
 		return needsRebuild("changes the rows in the sink's target")
-	case !takesPlainRows(old) || !takesPlainRows(next) ||
+	case !takesPlainRows(old) || !takesPlainRows(next) || old != nil && old.Namespace != "" ||
 		next != nil && next.Topic == "" && (old != nil || s.old.HadOtherSink):
 		return needsRebuild("needs a sink that begins with the first row")
 	case s.old.WritesTopic != s.next.WritesTopic && s.after.Window != nil && s.after.Window.TTLMs > 0:
@@ -54,9 +55,9 @@ func (s stageEdit) ofSink(of output.Log) Change {
 	return c
 }
 
-// takesPlainRows reports whether the query computes the same results with and without a sink to a topic or a webhook.
-// to may be nil.
+// takesPlainRows reports whether the query computes the same results with and without a sink, and that sink is a
+// webhook or in the cluster. to may be nil.
 func takesPlainRows(to *sink.Sink) bool {
 	return to == nil ||
-		(to.Topic != "" || to.Kind == "webhook") && !to.HasTypes() && !to.KeepsHeaders && to.KeptKey == sink.NoKeptKey
+		(!to.IsOutside() || to.Kind == "webhook") && !to.HasTypes() && !to.KeepsHeaders && to.KeptKey == sink.NoKeptKey
 }

@@ -124,9 +124,13 @@ func (t *writer) Open(ctx context.Context) error {
 		return err
 	}
 	if doc.Version == 0 {
+		first, err := t.First(0)
+		if err != nil {
+			return err
+		}
 		// Write no rows yet: if this transaction arrives after the query has been deleted, it
 		// must not add any.
-		t.begin(progress{KV: t.Sink.Namespace, Next: t.Start})
+		t.begin(progress{KV: t.Sink.Namespace, Next: first})
 		return t.commit(ctx)
 	}
 	t.version = doc.Version
