@@ -93,6 +93,7 @@ func (b *bench) groups() []group {
 		{"state-spill", e.spilling},
 		{"state-written-now", e.writtenByTimeFilter},
 		{"state-written-postgres", b.withPostgres((*sourceBench).writtenByTransaction, b.wideMemory()...)},
+		{"state-edit", e.editWithState},
 		{"state-start", e.startWithState},
 		{"state-failover", c.failoverWithState},
 	}
