@@ -11,6 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/manage"
 	"leat/queries/querytest"
+	"leat/queries/source/store"
 )
 
 func (m *managed) wantTable(name string, want ...string) {
@@ -211,6 +212,64 @@ func TestAggregatesEditedBeforeASchema(t *testing.T) {
 		s.send(`{"t":21}`, `{"t":31}`)
 		querytest.WantRows(t, "the sink", s.sinkRows(), `{"n":1,"window_start":0,"window_end":10}`,
 			`{"n":null,"all":null,"window_start":10,"window_end":20}`, `{"n":1,"all":[21],"window_start":20,"window_end":30}`)
+	})
+}
+
+// TestAggregateAddedAfterAJoin: the rows that wait in the join count for the new aggregate too.
+func TestAggregateAddedAfterAJoin(t *testing.T) {
+	withSales(t, func(t *testing.T, m *managed) {
+		const side = `{"topic":"in","event_time":"t"}`
+		text := named("q", `"join":{"on":[["k","k"]],"window":{"tumbling":10},"left":`+side+`,"right":`+side+`},`+
+			`"window":{"tumbling":10},"aggregate":{"v":"sum(left.v)","w":"sum(right.w)"},"select":{"v":"v","w":"w"}`)
+		m.create(text)
+		m.mustEdit(strings.Replace(text, `"v":"sum(left.v)","w":"sum(right.w)"`, `"w":"sum(right.w)","v":"avg(left.v)"`, 1))
+		querytest.Append(t, m.bus, 0, `{"t":11,"k":"a"}`)
+		m.wantResults(`{"v":150,"w":3}`)
+	})
+}
+
+// TestEditedSumOfAWidenedColumn: SQL has another sum for bigint, but a place keeps the one that it began with.
+func TestEditedSumOfAWidenedColumn(t *testing.T) {
+	t.Parallel()
+	for _, editsFirst := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			v := store.Column{Name: "v", Type: store.Int, Declared: "integer"}
+			s := newSourceScene(t, idKey, idColumn, v)
+			s.commit(`1={"id":1,"v":7}`)
+			statement := func(list string) string {
+				return sqlSpec("q", `SELECT `+list+` FROM shop.t GROUP BY id`, `"tables":{"shop.t":{"table":false}}`)
+			}
+			s.create(statement("id, sum(v) AS s"))
+			settle()
+			if editsFirst {
+				s.mustEdit(statement("id, count(*) AS n, sum(v) AS s"))
+			}
+			v.Declared = "bigint"
+			s.describe(idKey, idColumn, v)
+			s.commit(`1={"id":1,"v":6000000000}`)
+			settle()
+			s.mustEdit(statement("id, max(v) AS most, sum(v) AS s"))
+			s.commit(`1={"id":1,"v":1}`)
+			s.wantTable("q", `{"id":1,"most":1,"s":6000000008}`)
+		})
+	}
+}
+
+// TestEditedGroupsOfIntervals: the hidden accumulators for the spellings of keys and values keep their places.
+func TestEditedGroupsOfIntervals(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSpansScene(t)
+		s.commit(spanRow(1, "P30D"))
+		grouping := func(key, aggregates string) string {
+			return named("q", `"source":{"topic":"shop.t"},"group_by":[{"`+key+`":"span"}],"emit":"changes",`+
+				`"max_disk_bytes":"1GiB","aggregate":{`+aggregates+`}`)
+		}
+		s.create(grouping("k", `"set":"collect_set(span)","m":"mode(span)"`))
+		settle()
+		s.mustEdit(grouping("key", `"all":"top_k(span, 1)","m":"mode(span)"`))
+		s.commit(spanRow(2, "PT720H"))
+		s.wantTable("q", `{"key":"P30D","all":[{"value":"PT720H","count":1}],"m":"P30D"}`)
 	})
 }
 

@@ -88,24 +88,28 @@ func TestSpilledChangesAfterAnEdit(t *testing.T) {
 // has left the disk for the sake of another one.
 func TestSpilledGroupsThatAreReadBackAfterAnEdit(t *testing.T) {
 	t.Parallel()
-	for window, rows := range map[string]int{`{"hopping":20,"every":10}`: 3, `{"session":5}`: 2} {
+	for _, c := range []struct {
+		window string
+		memory int64 // after the edit; 0 = ample
+		rows   int
+	}{{`{"hopping":20,"every":10}`, 0, 3}, {`{"session":5}`, 1, 2}} {
 		synctest.Test(t, func(t *testing.T) {
 			b := querytest.Bus(t, recordsAt(100, 110))
 			copies, cramped := withCopies(b), func(c *manage.ManagerConfig) { c.Options.KeyedMemory = 1 }
 			m := startManager(t, b, "one", copies, cramped)
 			text := strings.Replace(countsByKey, `"t"}`, `"t","max_out_of_orderness":"1h"}`, 1) +
-				`"window":` + window + `,"emit":"changes","select":{"start":"window_start","old":"n"}}`
+				`"window":` + c.window + `,"emit":"changes","select":{"start":"window_start","old":"n"}}`
 			m.create(text)
 			before := len(m.rowsOf("q"))
 			m.stop()
 			m.mustEdit(strings.Replace(text, `"old"`, `"new"`, 1))
 			querytest.Append(t, b, 0, recordsAt(100)...)
-			m = startManager(t, b, "two", copies, cramped)
+			m = startManager(t, b, "two", copies, func(m *manage.ManagerConfig) { m.Options.KeyedMemory = c.memory })
 			defer m.stop()
 			edited := m.rowsOf("q")[before:]
 			slices.Sort(edited)
-			if len(slices.Compact(edited)) != rows {
-				t.Errorf("%s: the rows after the edit are %s", window, edited)
+			if len(slices.Compact(edited)) != c.rows {
+				t.Errorf("%s: the rows after the edit are %s", c.window, edited)
 			}
 		})
 	}
