@@ -269,13 +269,15 @@ func TestReplaceStoppedQuery(t *testing.T) {
 	}
 }
 
-// TestReplaceKeepsTheWatermark: whether the new delay is shorter or longer, each window is written once.
+// TestReplaceKeepsTheWatermark: whether the new delay is shorter or longer, each window is written once. A time
+// zone does not keep the two specs from having the same event time.
 func TestReplaceKeepsTheWatermark(t *testing.T) {
 	t.Parallel()
 	for _, delay := range []int{0, 30} {
 		synctest.Test(t, func(t *testing.T) {
 			withDelay := func(ms int) string {
-				return strings.Replace(withSink(liveSpec), `"t"}`, fmt.Sprintf(`"t","max_out_of_orderness":%d}`, ms), 1)
+				source := fmt.Sprintf(`"t","time_zone":"Europe/Berlin","max_out_of_orderness":%d}`, ms)
+				return strings.Replace(withSink(liveSpec), `"t"}`, source, 1)
 			}
 			b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `broken`, `{"t":12,"k":"a"}`, `{"t":21,"k":"b"}`})
 			m := sinkManager(t, b, b.Sinks(), "one")

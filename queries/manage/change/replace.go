@@ -163,7 +163,9 @@ func handoverBetween(q, built *catalogue.Query, old, next *plan.Plan) *catalogue
 			h.OwnStart = append(h.OwnStart, source.Topic)
 		}
 		hasTime := func(s *spec.Source) bool {
-			return eventTimeOf(s) == eventTimeOf(source) && s.Instants == source.Instants
+			// Each parsed spec has its own time.Location, so the zones are compared by name.
+			return eventTimeOf(s) == eventTimeOf(source) && s.Instants.Unit == source.Instants.Unit &&
+				s.Instants.Zone.String() == source.Instants.Zone.String()
 		}
 		shared, sameTimes = true, sameTimes && slices.ContainsFunc(before, hasTime)
 	}
