@@ -199,7 +199,8 @@ torture:
 	git archive $(LAST_RELEASE) | tar -x -C $$old && $(GO) build -C $$old -o leat ./cmd/leat && \
 	LEAT_RELEASE_PROGRAM=$$old/leat LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_SOURCE_KILLS=$(KILLS) \
 	LEAT_SPILL_MIB=$(SPILL) LEAT_KAFKA_FAULTS=30 LEAT_KAFKA_RECORDS=1000000 LEAT_KAFKA_BROKERS=3 \
-	$(GO) test ./tests/torture -parallel 3 -run '$(RUN)' $(LONG_RUN)
+	$(GO) test ./tests/torture -parallel 3 -run '$(RUN)' $(LONG_RUN) && \
+	LEAT_RELEASE_PROGRAM=$$old/leat $(GO) test ./tests/oracle -run '^TestEditsAfterAnUpgrade$$' $(LONG_RUN)
 
 # Runs the oracle with SEEDS seeds and GRAPHS graphs, the simulation of transactions, and TPC-H at the scale TPCH.
 .PHONY: oracle
@@ -207,6 +208,7 @@ oracle:
 	@failed=0; run() { env "$$@" $(LONG_RUN) || failed=1; }; \
 	run LEAT_ORACLE_CASES=$(SEEDS) $(GO) test ./tests/oracle -run '^Test(Oracle|Tables|Over|SQL)$$'; \
 	run LEAT_ORACLE_CASES=$$(($(SEEDS) / 4)) $(GO) test ./tests/oracle -run '^TestLogTime$$'; \
+	run LEAT_ORACLE_CASES=$$(($(SEEDS) / 2)) $(GO) test ./tests/oracle -run '^TestEdits(OfGraphs)?$$'; \
 	run LEAT_TRANSACTION_RUNS=$$((5 * $(SEEDS))) $(GO) test ./cluster/transactions -run Simulation; \
 	run LEAT_TPCH_SCALE=$(TPCH) $(GO) test ./examples/tpch; \
 	run LEAT_ORACLE_CASES=$(GRAPHS) $(GO) test ./tests/oracle -run '^TestGraphs$$'; \

@@ -29,6 +29,9 @@ var (
 	Tested = Program{path: testedPath}
 )
 
+// At returns a program that is built already, such as that of an earlier release.
+func At(path string) Program { return Program{path: func() (string, error) { return path, nil }} }
+
 // Path returns the path of the executable.
 func (p Program) Path() (string, error) { return p.path() }
 

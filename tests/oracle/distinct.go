@@ -42,6 +42,7 @@ func (e *evaluation) release(held []heldRow, final *int64) {
 		}
 		e.out.Counts.Used--
 		e.out.Counts.Waiting--
+		e.enter("held row", row.partition, row.offset, row.element)
 		row.pass()
 	}
 }

@@ -44,6 +44,8 @@ type sideRow struct {
 	t                 int64
 	keys              []value
 	record            value
+	of                *Query    // the spec that has stored the row of a topic
+	pair              joinedRow // from which a joined row is made
 }
 
 func (r *sideRow) compare(other *sideRow) int {
@@ -57,6 +59,14 @@ func (r *sideRow) compare(other *sideRow) int {
 	}
 	return cmp.Or(cmp.Compare(r.partition, other.partition), cmp.Compare(r.offset, other.offset),
 		cmp.Compare(r.element, other.element))
+}
+
+// place identifies a row of a side, or the lack of one.
+func (r *sideRow) place() [3]int {
+	if r == nil {
+		return [3]int{-1}
+	}
+	return [3]int{r.partition, r.offset, r.element}
 }
 
 // joinedRow is a pair of matching rows, or one row without a match.
@@ -222,7 +232,7 @@ func (e *evaluation) joined(w int64) {
 				continue
 			}
 			both := row.left != nil && row.right != nil
-			next := &sideRow{offset: n, t: row.t, record: j.record(row)}
+			next := &sideRow{offset: n, t: row.t, record: j.record(row), pair: row}
 			failed := false
 			if both {
 				_, err := j.fulfils(row.left, row.right)
@@ -241,6 +251,8 @@ func (e *evaluation) joined(w int64) {
 		rows = joined
 	}
 	for _, row := range rows {
+		e.enter("joined row", row.pair.left.place(), row.pair.right.place())
+		row.record.in.lacks = e.unstoredFields(row.pair)
 		e.joinedRow(row.record, row.t)
 	}
 }
@@ -355,7 +367,7 @@ func (e *evaluation) sideRow(p, offset, element int, t, w int64, moved bool, rec
 		late(start, end)
 		return
 	}
-	row := &sideRow{partition: partition, offset: offset, element: element, t: t, record: record}
+	row := &sideRow{partition: partition, offset: offset, element: element, t: t, record: record, of: e.q}
 	if !j.compares(min(side, 1), row) {
 		dead("join")
 		return

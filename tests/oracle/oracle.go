@@ -69,11 +69,14 @@ type Mark struct {
 
 // Evaluate runs a query over the logs of all its source partitions. For an unbounded query, the result is that after
 // all records of the logs have been processed.
-func Evaluate(c *Case, marks ...Mark) *Outcome {
+func Evaluate(c *Case, marks ...Mark) *Outcome { return evaluate(c, marks, nil).out }
+
+// evaluate is like Evaluate. past is nil unless the query has been changed while it ran.
+func evaluate(c *Case, marks []Mark, past *History) *evaluation {
 	q, n := c.Query, len(c.Logs)
 	e := &evaluation{c: c, q: q, windows: map[int64]map[string]*group{}, sessions: map[string]*group{}, out: &Outcome{
 		ByPartition: make([][]string, n), Late: make([][]string, n), Dead: make([][]string, n),
-	}}
+	}, past: past, entered: map[string]int{}}
 	lowest, all := int64(math.MaxInt64), true // the lowest watermark, and whether all partitions have one
 	for p, log := range c.Logs {
 		start := q.Start
@@ -85,6 +88,16 @@ func Evaluate(c *Case, marks ...Mark) *Outcome {
 		own := slices.DeleteFunc(slices.Clone(marks), func(m Mark) bool { return m.Partition != p })
 		w, moved := e.partition(p, log, from, own)
 		lowest, all = min(lowest, w), all && moved
+		if moved {
+			e.reached = append(e.reached, Mark{p, len(log), w})
+		}
+	}
+	if past != nil && past.ceiling != nil {
+		lowest, all = *past.ceiling, *past.ceiling != unmoved
+	}
+	e.lowest = unmoved
+	if all {
+		e.lowest = lowest
 	}
 	if q.Join != nil {
 		switch {
@@ -108,12 +121,15 @@ func Evaluate(c *Case, marks ...Mark) *Outcome {
 		e.release(e.following, &lowest)
 		e.release(e.held, &lowest)
 	}
+	e.use(q)
 	e.sessionWindows()
 	e.addEmptyTotal()
 	for _, end := range slices.Sorted(maps.Keys(e.windows)) {
 		if q.UntilEnd || all && q.instant(end) <= lowest {
+			e.enter("window", end)
 			e.close(end)
 		} else if q.Changes {
+			e.use(q)
 			out := e.out
 			e.out = &Outcome{}
 			maps.DeleteFunc(e.windows[end], func(_ string, g *group) bool { return g.replaced })
@@ -122,7 +138,7 @@ func Evaluate(c *Case, marks ...Mark) *Outcome {
 			e.out = out
 		}
 	}
-	return e.out
+	return e
 }
 
 type evaluation struct {
@@ -140,6 +156,11 @@ type evaluation struct {
 	last      map[string]lagged  // the last row of each key of "lag"
 	went      map[string][]int64 // event times of the rows that "distinct" has passed, by key
 	out       *Outcome
+
+	past    *History
+	entered map[string]int // counts the calls of enter by their arguments
+	reached []Mark         // the watermarks that the partitions have at their ends
+	lowest  int64          // the watermark of all partitions, or unmoved
 }
 
 // group has the rows of one key in one window, by partition.
@@ -158,7 +179,8 @@ type entry struct {
 	args, bys []value
 	t         int64
 	pane      [2]int64
-	gap       int64 // gap of session windows; 0 = other windows
+	gap       int64  // gap of session windows; 0 = other windows
+	of        *Query // the spec whose aggregates args and bys belong to
 }
 
 const lateRow = `{"topic":%s,"partition":%d,"offset":%d,"event_time":%d,"watermark":%d,"window_start":%d,"window_end":%d,"value_b64":"%s"}`
@@ -166,12 +188,13 @@ const lateRow = `{"topic":%s,"partition":%d,"offset":%d,"event_time":%d,"waterma
 // partition processes the records of partition p and returns the watermark after the last one.
 func (e *evaluation) partition(p int, log []Record, from int, marks []Mark) (w int64, moved bool) {
 	var highest *int64
-	counts := &e.out.Counts
+	counts, latest := &e.out.Counts, e.q
 	for offset := from; offset < len(log); offset++ {
 		r := log[offset]
 		if r.Deleted {
 			continue
 		}
+		e.enter("record", p, offset)
 		stored := r.stored()
 		counts.In++
 		dead := e.rejects(p, offset, stored)
@@ -203,6 +226,7 @@ func (e *evaluation) partition(p int, log []Record, from int, marks []Mark) (w i
 			highest = e.row(p, offset, element, highest, marks, r.AppendMs, record, stored)
 		}
 	}
+	e.use(latest)
 	return e.watermark(p, highest, len(log), marks)
 }
 
@@ -363,7 +387,12 @@ func floor(t, size int64) int64 {
 	return t - into
 }
 
-func (v value) field(e *Expr) value { return v.at(e.Path) }
+func (v value) field(e *Expr) value {
+	if v.in != nil && slices.Contains(v.in.lacks, e.Text) {
+		return value{}
+	}
+	return v.at(e.Path)
+}
 
 func (e *evaluation) stateless(p int, record value, dead func(string)) {
 	row := e.q.wholeRow(record)
@@ -451,7 +480,7 @@ func (e *evaluation) windowed(p int, record value, t int64, ends []int64, missed
 			g = &group{keys: keys, rows: make([][]entry, len(e.out.Late))}
 			e.sessions[key] = g
 		}
-		g.rows[p] = append(g.rows[p], entry{args: args, bys: bys, t: t, gap: e.q.Window})
+		g.rows[p] = append(g.rows[p], entry{args: args, bys: bys, t: t, gap: e.q.Window, of: e.q})
 		return
 	}
 	for _, end := range ends {
@@ -463,7 +492,8 @@ func (e *evaluation) windowed(p int, record value, t int64, ends []int64, missed
 			g = &group{keys: keys, rows: make([][]entry, len(e.out.Late)), start: end - e.q.Window}
 			e.windows[end][key] = g
 		}
-		g.rows[p] = append(g.rows[p], entry{args: args, bys: bys, t: t, pane: [2]int64{ends[0], ends[len(ends)-1]}})
+		pane := [2]int64{ends[0], ends[len(ends)-1]}
+		g.rows[p] = append(g.rows[p], entry{args: args, bys: bys, t: t, pane: pane, of: e.q})
 	}
 }
 
@@ -487,7 +517,7 @@ func (e *evaluation) close(end int64) {
 		}
 		operator := ""
 		for i, a := range e.q.Aggregates {
-			v, ok := a.fold(g.rows, i)
+			v, ok := e.aggregate(g, i)
 			if !ok {
 				operator = "aggregate"
 			}

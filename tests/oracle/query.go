@@ -10,6 +10,7 @@ import (
 // Query is a query in the form that the oracle evaluates. JSON returns its spec.
 type Query struct {
 	Name, Topic   string
+	Sink          string // the topic for the results; "" = none
 	UntilEnd      bool
 	Start         Start
 	Where         *Expr   // "filter" of the source; nil = every record
@@ -67,6 +68,8 @@ type Aggregate struct {
 	// OfTable: the rows are in no order. Of equal values it does not matter which one was first: the result is in the form
 	// of group keys, and min_by and max_by choose the smallest of the values with equal second arguments.
 	OfTable bool
+	// Edit is the number of the edit that has added the call to a running query; 0 = it has had all rows.
+	Edit int
 }
 
 // Member is one member of the output row.
@@ -115,6 +118,12 @@ func (q *Query) JSON() []byte {
 		parts = append(parts, q.joinJSON(source))
 	} else {
 		parts = append(parts, `"source":`+source)
+	}
+	switch {
+	case q.hasSinkKey():
+		parts = append(parts, `"sink":{"topic":`+quote(q.Sink)+`,"key":`+quote(sinkKey)+"}")
+	case q.Sink != "":
+		parts = append(parts, `"sink":{"topic":`+quote(q.Sink)+"}")
 	}
 	return []byte("{" + strings.Join(append(parts, q.stepsJSON()...), ",\n ") + "}")
 }

@@ -504,8 +504,12 @@ func readAll(from reader, topic string) (values []string, err error) {
 }
 
 func readLog(from reader, topic string) (keys, values []string, err error) {
+	return readPartition(from, topic, 0)
+}
+
+func readPartition(from reader, topic string, p int32) (keys, values []string, err error) {
 	for at := log.Offset(0); ; {
-		frames, err := from.Read(topic, 0, at, 1<<20, nil)
+		frames, err := from.Read(topic, p, at, 1<<20, nil)
 		if err != nil || frames.Empty() {
 			return keys, values, err
 		}

@@ -39,6 +39,7 @@ type value struct {
 
 // container has the contents of an array or object.
 type container struct {
+	lacks []string // fields of a joined row, as a query writes them, that the join has not stored
 	raw   []byte   // original text from the record; nil in a joined row
 	names []string // names of an object's members, sorted
 	list  []value  // the elements, or the members in the order of their names

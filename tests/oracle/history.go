@@ -1,0 +1,181 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// History computes the results of a query with at most one join that is edited and replaced while it runs. Each change
+// happens when the query has processed all records of the last call of Evaluate.
+//
+// A record, a row that has waited and a window that closes are each processed by the spec that was current when it was
+// their turn. Every call of Evaluate starts from the first record again, so History remembers these specs.
+type History struct {
+	c     Case
+	edits []*Query            // the specs of the current version, in order
+	specs map[string][]*Query // by the arguments of evaluation.enter, for each call with them
+	marks []Mark              // keep the watermarks from going back
+	last  *evaluation
+	// ceiling replaces the watermark while a new version catches up. It is nil at other times.
+	ceiling *int64
+	// backfill has the rows that the current version has computed before it took over.
+	backfill []string
+}
+
+// NewHistory returns the history of a query that has read nothing yet.
+func NewHistory(c *Case) *History {
+	return &History{c: *c, edits: []*Query{c.Query}, specs: map[string][]*Query{}}
+}
+
+// Evaluate returns the outcome of the current version after the given logs, which extend those of earlier calls.
+func (h *History) Evaluate(logs [][]Record) *Outcome {
+	h.c.Logs = logs
+	h.last = evaluate(new(h.c), h.marks, h)
+	return h.last.out
+}
+
+// Edit continues the state with another spec.
+func (h *History) Edit(q *Query) {
+	h.c.Query, h.edits, h.marks = q, append(h.edits, q), append(h.marks, h.last.reached...)
+}
+
+// Replace computes the state again with another spec. The new version takes over at the watermark of the old one.
+func (h *History) Replace(q *Query) {
+	sameTime, lowest := h.c.Query.hasWatermark() && q.hasWatermark(), h.last.lowest
+	h.c.Query, h.edits, h.specs, h.marks = q, []*Query{q}, map[string][]*Query{}, nil
+	if sameTime {
+		h.ceiling = &lowest
+	}
+	h.backfill, h.ceiling = h.Evaluate(h.c.Logs).final(), nil
+	if sameTime && lowest != unmoved {
+		for p, log := range h.c.Logs {
+			h.marks = append(h.marks, Mark{p, len(log), lowest})
+		}
+	}
+}
+
+// Delivered returns the final rows of the last Evaluate that the current version has produced after it took over.
+func (h *History) Delivered() []string {
+	backfill := map[string]int{}
+	for _, row := range h.backfill {
+		backfill[row]++
+	}
+	return slices.DeleteFunc(h.last.out.final(), func(row string) bool {
+		backfill[row]--
+		return backfill[row] >= 0
+	})
+}
+
+// final returns the rows that no longer change.
+func (o *Outcome) final() []string { return slices.Concat(o.Rows, slices.Concat(o.ByPartition...)) }
+
+// hasWatermark reports whether a step of the query waits for the watermark.
+func (q *Query) hasWatermark() bool {
+	return q.Join != nil || q.waits() || q.Window > 0 && q.Window != endless
+}
+
+// enter switches to the spec that processes what the arguments identify.
+func (e *evaluation) enter(what ...any) {
+	if e.past == nil {
+		return
+	}
+	id := fmt.Sprint(what)
+	if len(e.past.specs[id]) == e.entered[id] {
+		e.past.specs[id] = append(e.past.specs[id], e.past.c.Query)
+	}
+	e.use(e.past.specs[id][e.entered[id]])
+	e.entered[id]++
+}
+
+func (e *evaluation) use(q *Query) {
+	if e.past != nil {
+		e.q, e.c.Query = q, q
+	}
+}
+
+// aggregate computes aggregate i of the spec over a group. If the group has rows from before the aggregate was added,
+// it is null in a window, and leaves out these rows in a running group.
+func (e *evaluation) aggregate(g *group, i int) (value, bool) {
+	a := &e.q.Aggregates[i]
+	if e.past == nil {
+		return a.fold(g.rows, i)
+	}
+	isSame := func(b Aggregate) bool { return b.Edit == a.Edit && b.call() == a.call() }
+	places := map[*Query]int{}
+	rows := make([][]entry, len(g.rows))
+	for p, list := range g.rows {
+		for _, row := range list {
+			at, known := places[row.of]
+			if !known {
+				at = slices.IndexFunc(row.of.Aggregates, isSame)
+				places[row.of] = at
+			}
+			switch {
+			case at >= 0:
+				row.args, row.bys = row.args[at:], row.bys[at:]
+			case e.q.Running:
+				row.args, row.bys = []value{{}}, []value{{}}
+			default:
+				return value{kind: null}, true
+			}
+			rows[p] = append(rows[p], row)
+		}
+	}
+	return a.fold(rows, 0)
+}
+
+// call identifies an aggregate apart from its name.
+func (a Aggregate) call() string {
+	a.Name = ""
+	return a.json(true)
+}
+
+// unstoredFields returns the fields that the spec reads, and that the rows of a pair lack. A waiting row has the fields
+// that all specs since its arrival have read.
+func (e *evaluation) unstoredFields(pair joinedRow) (lacks []string) {
+	if e.past == nil || e.q.waits() { // an edit cannot change the fields of such a query
+		return nil
+	}
+	for side, row := range []*sideRow{pair.left, pair.right} {
+		if row == nil {
+			continue
+		}
+		for _, q := range e.past.edits[slices.Index(e.past.edits, row.of):slices.Index(e.past.edits, e.q)] {
+			stored := q.joinedFields()
+			for _, name := range e.q.joinedFields() {
+				if strings.HasPrefix(name, sideNames[side]) && !slices.Contains(stored, name) {
+					lacks = append(lacks, name)
+				}
+			}
+		}
+	}
+	return lacks
+}
+
+// joinedFields returns the fields of joined rows that a query without "lag" and "distinct" reads.
+func (q *Query) joinedFields() (names []string) {
+	var add func(list ...*Expr)
+	add = func(list ...*Expr) {
+		for _, e := range list {
+			if e == nil {
+				continue
+			}
+			if e.Op == "field" || e.Op == "has" {
+				names = append(names, e.Text)
+			}
+			add(e.Args...)
+		}
+	}
+	add(q.Join.Filter, q.Filter)
+	add(q.GroupBy...)
+	for _, a := range q.Aggregates {
+		add(a.Arg, a.By, a.Filter)
+	}
+	if q.Window == 0 {
+		for _, m := range q.wholeJoined().Select {
+			add(m.Expr)
+		}
+	}
+	return names
+}
