@@ -35,6 +35,16 @@ func (c *Cluster) AwaitLogTime(want, limit time.Duration) {
 	})
 }
 
+// Skip lets time pass at once on all nodes, as if their machines had slept, and waits until log time has followed.
+// Unlike time.Sleep, it costs the same for any d. All nodes have to be running, with correct clocks.
+func (c *Cluster) Skip(d time.Duration) {
+	nodes := c.Nodes()
+	for _, n := range nodes {
+		n.Clock.Sleep(d)
+	}
+	c.AwaitLogTime(nodes[0].Clock.Offset(), ProgressLimit)
+}
+
 // Lock is a key with a TTL.
 type Lock struct {
 	Path    string
