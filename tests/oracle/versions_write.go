@@ -159,8 +159,9 @@ func (w *writing) leaf(s *slot, x value) (text, schema string) {
 	if x.kind == null {
 		mine, other = nulls, others
 	}
+	isWider := (x.kind == integer || x.kind == float) && slices.Contains(s.kinds, integer)
 	switch {
-	case !mine && (!other || x.kind == null): // null is read in any case
+	case !mine && (!other || x.kind == null || isWider): // null and a wider number are read in any case
 		w.wrote["misfit"]++
 	case !mine && s.used[w.side] && !w.chance(w.misfits):
 		w.b = w.b[:at]
