@@ -73,6 +73,13 @@ func (t *Topics) readLogTimes(
 	return list, behind, nil
 }
 
+// Gaps implements bus.TopicReader.
+func (t *Topics) Gaps(topic string, p int32) (bus.Gaps, error) {
+	read := func(id state.PartitionID) reads.Silence { return reads.Silence{ID: id, WithGaps: true} }
+	a, _, err := shards.ReadPartition(t.shards.Context(), t.shards, topic, p, read)
+	return a.Gaps, err
+}
+
 // tickKey is the key under which concurrent callers of tickAll share one proposal.
 type tickKey struct{}
 

@@ -152,6 +152,11 @@ func (n *Node) Run(ctx context.Context) error {
 		n.HandOver(leaving)
 		left()
 	}
+	if err == nil && !n.config.clustered() && n.disk.Lack() == 0 {
+		marking, marked := context.WithTimeout(context.Background(), handOverTimeout)
+		n.shards.MarkStop(marking)
+		marked()
+	}
 	stop() // also stop the tasks after an error
 	err = errors.Join(err, group.Wait())
 	n.shards.Close()

@@ -44,6 +44,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.files = log.NewFileCache(n.Watchdog().Watch(c.FS), c.OpenFiles)
 	n.raftLog = host.NewRaftLog(c.Dir, n.files, disk.SegmentBytes(c.FS, c.Dir), c.clustered())
 	n.version = version.NewTracker(cmp.Or(c.supported, feature.Latest), c.clustered(), n.peers, n.shards, n.obstacles)
+	n.shards.Version = n.version.Active
 
 	unwritten := followeradmission.NewBacklog(n.shards, n.raftLog, n.disk, time.Now)
 	n.buffers = shards.NewBuffers(c.Memory, n.shards, n.raftLog)

@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/log/bus"
 )
 
 // AppendTime instead of a column makes the append time of a record its event time.
@@ -15,7 +16,8 @@ const AppendTime = -1
 // The watermark W(p,o) of the row at offset o of partition p is the highest event time of p before o
 // minus the delay, or the idle marker that was set for p before o, if that is higher. A row without a
 // valid event time is a dead letter and does not move the watermark. Neither does one that is too far ahead of its
-// append time, see tooFarAhead. With MaxDelay, W(p,o) is the row's own append time minus the delay.
+// append time, see tooFarAhead. With MaxDelay, W(p,o) is the row's own append time minus the delay. An append
+// time in a gap counts as the beginning of that gap, see SetGaps.
 type EventTime struct {
 	c       EventTimeConfig
 	highest []dataflow.Time
@@ -23,6 +25,7 @@ type EventTime struct {
 	ahead   []dataflow.Time   // by partition, see AheadSince
 	misread []codecs.TimeUnit // by partition: unit that its numbers seem to have, if not the configured one
 	days    []int             // by partition: implausible numbers that could be days, minus the others
+	gaps    []bus.Gaps        // by partition; nil without MaxDelay
 	guided  bool              // see SetGuided
 	relay   Relay             // nil unless the operator is a copy
 }
@@ -52,6 +55,9 @@ func NewEventTime(c EventTimeConfig) *EventTime {
 		c: c, highest: make([]dataflow.Time, c.Partitions), marks: make([]dataflow.Time, c.Partitions),
 		misread: make([]codecs.TimeUnit, c.Partitions), days: make([]int, c.Partitions),
 		ahead: make([]dataflow.Time, c.Partitions),
+	}
+	if c.MaxDelay {
+		e.gaps = make([]bus.Gaps, c.Partitions)
 	}
 	for i := range e.highest {
 		e.highest[i], e.marks[i], e.ahead[i] = dataflow.MinTime, dataflow.MinTime, dataflow.MinTime
@@ -134,6 +140,14 @@ func (e *EventTime) Mark(source int) dataflow.Time { return e.marks[source] }
 // SetMark sets an idle marker: from its next row on, the watermark of the partition is at least t.
 func (e *EventTime) SetMark(source int, t dataflow.Time) { e.marks[source] = max(e.marks[source], t) }
 
+// SetGaps sets the gaps in the log time of a partition. They have to be final for the rows of its next batch. Only
+// MaxDelay uses them.
+func (e *EventTime) SetGaps(source int, gaps bus.Gaps) {
+	if e.c.MaxDelay {
+		e.gaps[source] = gaps
+	}
+}
+
 // SetGuided decides whether only idle markers move the watermarks. Highest and Reached follow the rows in any case.
 func (e *EventTime) SetGuided(guided bool) { e.guided = guided }
 
@@ -212,7 +226,8 @@ func (e *EventTime) readTimes(b *dataflow.Batch, out dataflow.Emitter) {
 			b.Times[row] = read
 		}
 		if e.c.MaxDelay {
-			moves, w = t, max(w, t.Minus(e.c.DelayMs))
+			moves = dataflow.Time(e.gaps[b.Source].Excuse(int64(t)))
+			w = max(w, moves.Minus(e.c.DelayMs))
 		} else if e.c.Appended {
 			b.Times[row] = max(t, e.marks[b.Source])
 		}

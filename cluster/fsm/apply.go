@@ -163,10 +163,13 @@ func (a *applier) tick(timeMs int64) {
 	a.beginVersions()
 }
 
-// advance applies a command that does nothing but advance log time.
+// advance applies a command that only concerns log time.
 func (a *applier) advance(kind proposal.Kind, r *wire.Reader) proposal.Code {
-	if kind == proposal.KindTick {
+	switch kind {
+	case proposal.KindTick:
 		return proposal.OK
+	case proposal.KindElected:
+		return a.elected(r)
 	}
 	timeMs := r.Int()
 	if r.Err != nil {
@@ -249,7 +252,7 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 	case proposal.KindOpenImport, proposal.KindImport, proposal.KindImportState, proposal.KindSetMoveState,
 		proposal.KindReassign, proposal.KindRemovePartitions, proposal.KindSetSlots, proposal.KindImportDocs:
 		code, err = mover{a}.command(index, kind, r)
-	case proposal.KindTick, proposal.KindAdvance:
+	case proposal.KindTick, proposal.KindAdvance, proposal.KindElected:
 		code = a.advance(kind, r)
 	case proposal.KindCompare:
 		code = proposal.OK

@@ -89,6 +89,8 @@ const (
 	KindTimedStep Kind = 46 // commit time, then as KindTxnStep, whose action may also be TxnPrepare
 	KindAdvance   Kind = 47 // time: log time becomes at least that
 
+	KindElected Kind = 49 // served, time: see Elected
+
 	// A further kind needs a feature.Feature, and may be proposed only if the version of the cluster has it.
 )
 

@@ -113,7 +113,10 @@ func (o OffsetAtTimestamp) In(r *Replica) (log.Timestamped, error) {
 }
 
 // Silence reads since when a partition has had no append.
-type Silence struct{ ID state.PartitionID }
+type Silence struct {
+	ID       state.PartitionID
+	WithGaps bool // a node without feature.Gaps ignores this, and has none
+}
 
 // Silent is the answer to Silence.
 type Silent struct {
@@ -126,6 +129,7 @@ type Silent struct {
 	HeldMs int64
 	// Fenced says that the next record is appended in another shard, whose log time may be behind LogTimeMs.
 	Fenced bool
+	Gaps   bus.Gaps // nil without Silence.WithGaps
 }
 
 // In implements Read.
@@ -137,6 +141,9 @@ func (s Silence) In(r *Replica) (a Silent, err error) {
 	// Read log time before the end of the partition, because later appends have a later time.
 	a.LogTimeMs, a.NowMs = r.Store.LogTimeMs(), r.Clock.NowMs()
 	a.Fenced = r.Store.Moves().State(s.ID) == state.Fenced
+	if s.WithGaps {
+		a.Gaps = r.Store.Gaps(s.ID)
+	}
 	next, last, any := p.Tail()
 	a.End = next
 	if any {

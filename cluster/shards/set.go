@@ -18,6 +18,7 @@ import (
 	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/reads"
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -29,6 +30,8 @@ type Set struct {
 	// so that a name stays in its shard when shards are added.
 	InitialCount int
 	Health       *Health
+	// Version returns the version of the cluster. It has to be set before a shard is created.
+	Version func() feature.Version
 
 	peers *members.Peers // used to read shards that have no local replica
 	scope *reads.Scope   // owns the goroutines of background reads; closed when the node stops

@@ -20,6 +20,7 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/repair"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -43,8 +44,10 @@ type Shard struct {
 	ComparedIndex atomic.Uint64
 	host          *dragonboat.NodeHost
 	sessions      sessions
-	local         *Local     // nil if this node has no replica
-	Store         *fsm.Store // the local replica's state; closed and empty if this node has no replica
+	version       func() feature.Version
+	announced     atomic.Pointer[Leadership] // the last leadership of this node whose election is in the raft log
+	local         *Local                     // nil if this node has no replica
+	Store         *fsm.Store                 // the local replica's state; closed and empty if this node has no replica
 	Coalescer     *batch.Coalescer
 	ReadGate      *batch.ReadGate
 	Clock         *logtime.ShardClock
@@ -66,6 +69,7 @@ type Leadership struct {
 	Term    uint64        // the raft term
 	since   time.Time     // when ID last changed
 	Began   time.Time     // when ID or Term last changed
+	served  time.Time     // when an earlier leader was last taken to work; zero if unknown
 	Changed chan struct{} // closed when the leader changes
 }
 
@@ -86,6 +90,7 @@ func (set *Set) newShard(
 	}
 	s.Reader = reads.NewReader(set.scope, own, leader, oldReader)
 	s.leader.Store(&Leadership{since: time.Now(), Changed: make(chan struct{})})
+	s.version = set.Version
 	s.Coalescer = batch.NewCoalescer(s, clock.ProposalMs)
 	s.Growth = admission.NewGrowthInFlight(id)
 	s.ReadGate = batch.NewReadGate(s.ReadIndex)
@@ -193,6 +198,7 @@ func (s *Shard) changeLeader(id, term uint64) bool {
 		s.pinned.Store(0)
 	}
 	next := &Leadership{ID: id, Term: term, since: old.since, Began: time.Now(), Changed: make(chan struct{})}
+	next.served = old.servedAtEnd()
 	if id != old.ID {
 		next.since = next.Began
 	}
@@ -211,6 +217,10 @@ func (s *Shard) Propose(ctx context.Context, term uint64, p []byte, ordered func
 	if lead.ID != s.Self || lead.Term != term {
 		return 0, nil, raftfault.NoQuorum(raftfault.ErrNotLeading)
 	}
+	announced, err := s.announce(lead)
+	if err != nil {
+		return 0, nil, err
+	}
 	session := s.sessions.next(s.ID)
 	request, err := s.host.Propose(session, p, ProposeTimeout)
 	if err != nil {
@@ -225,6 +235,7 @@ func (s *Shard) Propose(ctx context.Context, term uint64, p []byte, ordered func
 			if err := host.ResultError(&result); err != nil {
 				return 0, nil, err
 			}
+			announced()
 			r := result.GetResult()
 			return r.Value, r.Data, nil
 		case <-changed:

@@ -7,23 +7,26 @@ import (
 	"slices"
 
 	"leat/cluster/internal/wire"
+	"leat/log/bus"
 )
 
 // View is a copy-on-write snapshot of a State. One goroutine may read it while the State changes. Making one costs
 // little for each partition, and nothing for documents, groups and keys. While a view exists, the first
 // change of a tree node in the State copies that node.
 type View struct {
-	logTimeMs  int64
-	lastTopic  uint64
-	docVersion uint64
-	topics     sortedMap[*Topic]
-	partitions []partitionView
-	groups     tree[groupOffset]
-	leases     leases
-	producers  ProducerSet
-	slots      Slots
-	docs       sortedMap[storedDoc]
-	expired    sortedMap[int64]
+	logTimeMs   int64
+	gaps        bus.Gaps
+	recordsGaps bool
+	lastTopic   uint64
+	docVersion  uint64
+	topics      sortedMap[*Topic]
+	partitions  []partitionView
+	groups      tree[groupOffset]
+	leases      leases
+	producers   ProducerSet
+	slots       Slots
+	docs        sortedMap[storedDoc]
+	expired     sortedMap[int64]
 }
 
 type partitionView struct {
@@ -35,6 +38,7 @@ type partitionView struct {
 func (s *State) Freeze() *View {
 	v := &View{
 		logTimeMs: s.logTimeMs, lastTopic: s.lastTopic, docVersion: s.docVersion,
+		gaps: s.gaps, recordsGaps: s.recordsGaps,
 		topics: copyMap(s.topics), groups: copyTree(s.groups), leases: s.leases.freeze(),
 		producers: ProducerSet{all: copyTree(s.Producers.all)},
 		slots:     Slots{count: s.Slots.count, known: s.Slots.All()},
@@ -45,7 +49,7 @@ func (s *State) Freeze() *View {
 		// Keys are only appended, and removed at the front.
 		v.partitions = append(v.partitions, partitionView{id, Partition{
 			First: p.First, Compaction: p.Compaction, MoveState: p.MoveState, ArrivedMs: p.ArrivedMs,
-			keys: keyWindow{kept: p.keys.kept}, txns: p.txns.freeze(),
+			keys: keyWindow{kept: p.keys.kept}, txns: p.txns.freeze(), gaps: p.gaps,
 		}})
 	}
 	return v
@@ -64,6 +68,9 @@ func (v *View) Image(pieceBytes int, emit func(piece []byte) error) error {
 	w := imageWriter{most: pieceBytes, emit: emit}
 	w.piece = wire.AppendUint(wire.AppendUint(nil, v.lastTopic), v.docVersion)
 	w.piece = Clock{TimeMs: v.logTimeMs}.Append(w.piece)
+	if v.recordsGaps {
+		w.piece = SetGaps{Gaps: v.gaps}.Append(w.piece)
+	}
 	v.topics.Scan(func(_ string, t *Topic) bool {
 		w.piece = CreateTopic{Topic: *t}.Append(w.piece)
 		return w.full()
@@ -98,6 +105,7 @@ func (v *View) imagePartitions(w *imageWriter) {
 		if p.MoveState != Settled || p.ArrivedMs != 0 {
 			w.piece = SetMoveState{ID: p.id, To: p.MoveState, ArrivedMs: p.ArrivedMs}.Append(w.piece)
 		}
+		imageGaps(w, p.id, p.gaps)
 		if !p.image(w) {
 			return
 		}

@@ -68,6 +68,7 @@ func (v *View) Export(ids []PartitionID, pieceBytes int, emit func(piece []byte)
 	w.piece = Delete{Version: v.docVersion}.Append(Clock{TimeMs: v.logTimeMs}.Append(nil))
 	for i := range v.partitions {
 		if p := &v.partitions[i]; wanted[p.id] {
+			imageGaps(&w, p.id, p.gapsIn(v.gaps))
 			p.image(&w)
 		}
 	}

@@ -44,6 +44,8 @@ import (
 //	28 end       topic, partition, producer, commit (1 byte), marker
 //	29 hide      topic, partition, n, n × (distance from the previous range, 2 × length + 1 if it ends with a marker)
 //	30 fence     topic, partition, producer, epoch, time, next transaction
+//	32 outage    from, to
+//	33 gaps      topic (0 = of the shard), partition, n, n × (from, length)
 //
 // A state record of the shard's state log is the operations of one or more raft
 // entries, back to back.
@@ -79,6 +81,8 @@ const (
 	tagHide
 	tagFenceProducer
 	tagPrepareTxn
+	tagOutage
+	tagGaps
 )
 
 // Op is a validated change of the state: applying it cannot fail.
@@ -406,6 +410,10 @@ func decodeOp(src []byte) (Op, []byte, error) {
 		op = RemovePartition{ID: ReadPartitionID(r)}
 	case tagSlots:
 		op = ReadSetSlots(r)
+	case tagOutage:
+		op = Outage{FromMs: r.Int(), ToMs: r.Int()}
+	case tagGaps:
+		op = readSetGaps(r)
 	case tagImport:
 		ops := r.View()
 		op = Import{ops}

@@ -26,6 +26,7 @@ func everyOp() []Op {
 		CreateTopic{Topic{ID: 5, Name: "deleted"}}, DeleteTopic{"deleted"},
 		Open{a}, Open{b}, Open{gone}, RemovePartition{gone}, Open{gone}, Drop{gone.Topic},
 		Trim{a, 2}, SetMoveState{b, Fenced, 30},
+		SetGaps{Gaps: gapsOf(10, 300)}, SetGaps{b, gapsOf(20, 400)}, Outage{1000, 2000},
 		Compact{a, Compaction{Through: 9, SinceMs: 10, Deletions: 4}}, Compact{b, Compaction{SinceMs: 20, Ended: true}},
 		Remember{a, HashKey("k1"), KeyEntry{3, 2, [8]byte{1}}}, Remember{a, HashKey("k2"), KeyEntry{5, 1, [8]byte{2}}},
 

@@ -86,7 +86,8 @@ type Partition struct {
 	First      log.Offset // records before it have been deleted
 	Compaction Compaction
 	MoveState  MoveState
-	ArrivedMs  int64 // log time of the last import of records from another shard, 0 = it was created here
+	ArrivedMs  int64    // log time of the last import of records from another shard, 0 = it was created here
+	gaps       bus.Gaps // used in place of those of the shard if ArrivedMs is set
 	keys       keyWindow
 	txns       partitionTxns
 }
@@ -97,6 +98,8 @@ type State struct {
 	Slots     Slots
 
 	logTimeMs       int64
+	gaps            bus.Gaps
+	recordsGaps     bool
 	lastTopic       uint64
 	topics          sortedMap[*Topic]
 	topicsByID      map[uint64]*Topic

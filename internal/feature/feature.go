@@ -13,6 +13,9 @@ type Feature struct {
 // Edits are the edits of a query that keep its state, although they change what the state holds or how it is read.
 var Edits = Feature{Since: V08, Name: "edits of this kind that keep the state"}
 
+// Gaps are the outages that the leaders of shards record, see bus.Gap.
+var Gaps = Feature{Since: V08, Name: "gaps in log time"}
+
 // Has reports whether a cluster of version v may use f.
 func (v Version) Has(f Feature) bool { return v >= f.Since }
 

@@ -19,6 +19,9 @@ type TopicReader interface {
 	// Wait returns a channel that is closed when the partition's next offset exceeds after, or the topic is deleted.
 	// The channel may be closed earlier, so the caller has to check.
 	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
+	// Gaps returns the gaps in the log time of a partition. They include those of all records and log times that this
+	// node has returned before.
+	Gaps(topic string, p int32) (Gaps, error)
 }
 
 // Topics is the replicated log, as queries use it. A query writes its own logs with Documents.Transact. The

@@ -104,6 +104,7 @@ func (f *front) prepare(ctx context.Context, of *flow, a *aheadQueue) {
 	}
 	f.eventTimes[f.source].SetMark(f.source, f.rule.mark)
 	f.eventTimes[f.source].SetGuided(f.rule.guided)
+	f.eventTimes[f.source].SetGaps(f.source, a.gaps)
 	o.Begin(len(f.Values))
 	err := f.graph.Prepare(f.ForOperators(f.source, operators.MaxElements), o)
 	o.Enter(0)

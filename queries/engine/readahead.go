@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/operators"
 	"leat/queries/engine/internal/input"
 	"leat/queries/plan"
@@ -43,6 +44,7 @@ type readAhead struct {
 
 // aheadQueue holds the batches (fronts) that have been read ahead from one partition.
 type aheadQueue struct {
+	gaps   bus.Gaps // final for all records that reader can return
 	of     *readAhead
 	source int
 	input  int // index in Plan.Sources
@@ -162,10 +164,14 @@ func (s *readAhead) leave() {
 }
 
 func (s *readAhead) add(source int, r *lane) {
+	gaps, err := r.GapsBefore(s.flow.topics, r.End)
+	if err != nil { // the job reads the partition itself, and reports the error if it recurs
+		return
+	}
 	times, reader := s.flow.sources.Times[source], r.Prefetch()
 	a := &aheadQueue{
 		of: s, source: source, input: r.Input, rows: min(s.flow.options.BatchRows, max(1, s.state.RowsOfWideState()/2)),
-		rule: s.flow.timeRule(source), last: timeRelayOf(times.Progress(source)),
+		rule: s.flow.timeRule(source), last: timeRelayOf(times.Progress(source)), gaps: gaps,
 		from: r.Source, reader: reader, current: &readBuffer{buf: reader.Buffer(), refs: 1},
 	}
 	a.fanOut.Store(int64(r.fanOut))

@@ -151,12 +151,7 @@ func (w *worker) process(ctx context.Context) error {
 			r.NeedsOwnStep = w.output.RowsIn() == 0
 			return nil
 		}
-		if d := w.flow.built.Decoders[w.source]; d != nil && !w.records.Rows.Decoded {
-			if err := d.Prepare(ctx, w.records.Values); err != nil {
-				return fmt.Errorf("prepare to decode %s from offset %d: %w", r, r.Next, err)
-			}
-		}
-		if err := w.refreshValues(ctx); err != nil {
+		if err := w.prepareBatch(ctx, r); err != nil {
 			return err
 		}
 		err := r.InSlot(ctx, w.processBatch)
@@ -172,6 +167,21 @@ func (w *worker) process(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// prepareBatch loads what the operators need for the records that have been read.
+func (w *worker) prepareBatch(ctx context.Context, r *lane) error {
+	if d := w.flow.built.Decoders[w.source]; d != nil && !w.records.Rows.Decoded {
+		if err := d.Prepare(ctx, w.records.Values); err != nil {
+			return fmt.Errorf("prepare to decode %s from offset %d: %w", r, r.Next, err)
+		}
+	}
+	gaps, err := r.GapsBefore(w.flow.topics, w.records.Offsets[len(w.records.Offsets)-1]+1)
+	if err != nil {
+		return err
+	}
+	w.flow.sources.Times[w.source].SetGaps(w.source, gaps)
+	return w.refreshValues(ctx)
 }
 
 // conclude moves the reader past a batch or puts the batch back, depending on result, the error from processing the

@@ -22,6 +22,7 @@ type Case struct {
 	Schemas []Schema          // registered schemas; the first has the id 1
 	Held    map[string]string // keys and values of the namespaces that lookups read
 	Crowd   bool              // one window has more groups than are emitted in one batch
+	Gaps    [][2]int64        // the spans of log time, without their bounds, in which "max_delay" holds the watermark
 }
 
 const maxPartitions = 7

@@ -14,9 +14,9 @@ import (
 	"leat/log/bus"
 )
 
-// TestLogTime runs live queries by append time and with "max_delay", with kills, spilling and open transactions. At
-// random log times it compares all that the query has written with the oracle, which derives the watermarks from the log
-// time alone. So a row may come neither too early nor too late.
+// TestLogTime runs live queries by append time and with "max_delay", with kills, spilling, open transactions and gaps.
+// At random log times it compares all that the query has written with the oracle, which derives the watermarks from the
+// log time alone. So a row may come neither too early nor too late.
 func TestLogTime(t *testing.T) {
 	t.Parallel()
 	var released, late, held, spilled, restarted atomic.Int64
@@ -79,7 +79,21 @@ func logTimeCase(seed uint64) *Case {
 		}
 		q.setZone()
 	}
+	addGaps(c, newGenerator(seed, 97, leaves{}))
 	return c
+}
+
+// addGaps gives a case up to three gaps, each from about the append time of one record to that of another.
+func addGaps(c *Case, g *generator) {
+	var bounds []int64
+	for range 2 * g.IntN(4) {
+		if log := c.Logs[g.IntN(len(c.Logs))]; len(log) > 0 {
+			bounds = append(bounds, log[g.IntN(len(log))].AppendMs+g.Int64N(2))
+		}
+	}
+	for slices.Sort(bounds); len(bounds) >= 2; bounds = bounds[2:] {
+		c.Gaps = append(c.Gaps, [2]int64(bounds))
+	}
 }
 
 // LogTimes promises nothing unless the logs are appended in the order of their append times, or in the rounds of a
@@ -98,6 +112,7 @@ type logTimeRun struct {
 	logs  *feeding
 	open  []*openTransaction // by partition
 	nowMs int64
+	gaps  int // the number of the gaps of the case that the bus has
 
 	released, late, held bool // whether a comparison has met that situation
 }
@@ -175,9 +190,16 @@ func (r *logTimeRun) earliest() (partition int) {
 	return partition
 }
 
+// reach sets nowMs. The bus gets each gap only just before log time enters it, as it does after an election.
+func (r *logTimeRun) reach(ms int64) {
+	for r.nowMs = ms; r.gaps < len(r.c.Gaps) && r.c.Gaps[r.gaps][0] < ms; r.gaps++ {
+		r.AddGap(bus.Gap{FromMs: r.c.Gaps[r.gaps][0], UntilMs: r.c.Gaps[r.gaps][1]})
+	}
+}
+
 // appendNext appends the next record of a partition, sometimes in a transaction that it leaves open.
 func (r *logTimeRun) appendNext(p int, record Record) error {
-	r.nowMs = record.AppendMs
+	r.reach(record.AppendMs)
 	if r.open[p] != nil || r.s.IntN(10) > 0 {
 		return r.logs.one(p)
 	}
@@ -200,7 +222,7 @@ func (r *logTimeRun) endTransaction(p int) {
 
 // compareAt moves the log time, lets the query come to rest, and compares what it has written.
 func (r *logTimeRun) compareAt(ms int64) error {
-	r.nowMs = ms
+	r.reach(ms)
 	r.SetTime(ms)
 	time.Sleep(time.Minute)
 	synctest.Wait()
@@ -213,7 +235,7 @@ func (r *logTimeRun) compareAt(ms int64) error {
 			end, completeMs, r.held = open.offset, log[open.offset].AppendMs, true
 		}
 		visible.Logs = append(visible.Logs, log[:end])
-		marks = append(marks, Mark{Partition: p, Offset: end, Watermark: completeMs - e.delay(p)})
+		marks = append(marks, Mark{Partition: p, Offset: end, Watermark: e.excused(p, completeMs) - e.delay(p)})
 	}
 	want := Evaluate(&visible, marks...)
 	r.released = r.released || len(want.Rows) > len(Evaluate(&visible).Rows)

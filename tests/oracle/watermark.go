@@ -30,10 +30,21 @@ func (e *evaluation) watermark(p int, highest *int64, offset int, marks []Mark) 
 	return w, moved
 }
 
+// excused returns the time from which the watermark of a partition is derived at a log time.
+func (e *evaluation) excused(p int, logMs int64) int64 {
+	for _, gap := range e.c.Gaps {
+		if e.q.MaxDelay && e.timeExpr(p) != nil && gap[0] < logMs && logMs < gap[1] {
+			return gap[0]
+		}
+	}
+	return logMs
+}
+
 // judgedBy returns the watermark by which a row with event time t is judged, and the value of highest after the row.
 func (e *evaluation) judgedBy(p, offset int, highest *int64, marks []Mark, t, appendMs int64) (
 	w int64, moved bool, after *int64) {
 	if e.q.MaxDelay && e.timeExpr(p) != nil {
+		appendMs = e.excused(p, appendMs)
 		return appendMs - e.delay(p), true, &appendMs
 	}
 	w, moved = e.watermark(p, highest, offset, marks)

@@ -130,6 +130,46 @@ func TestRowsFollowLogTime(t *testing.T) {
 	}
 }
 
+// TestWatermarkStandsInAGap: with "max_delay", a window stays open during a gap, and takes the records that waited.
+// That also holds for a reader of the query, or of its sink's topic. Windows by append time ignore the gap.
+func TestWatermarkStandsInAGap(t *testing.T) {
+	t.Parallel()
+	const delayed = `"source":{"topic":"in","event_time":"t","max_delay":"5s"}`
+	for name, c := range map[string]struct {
+		writer, reader string
+		dueMs          int64
+		count          int
+	}{
+		"topic":       {"", delayed, 110_000, 2},
+		"query":       {delayed, fromW, 110_000, 2},
+		"sink":        {delayed + `,"sink":{"topic":"out"}`, `"source":{"topic":"out","event_time":"t"}`, 110_000, 2},
+		"append time": {"", `"source":{"topic":"in"}`, 60_000, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withQuietTopics(t, func(s quietTopics) {
+				s.send("in", 0)
+				if c.writer != "" {
+					s.create(named("w", c.writer))
+				}
+				s.create(named("q", c.reader+","+countByMinute))
+				s.wantAt(50_000, 0)
+				s.bus.AddGap(bus.Gap{FromMs: logStart + 50_000, UntilMs: logStart + 110_000})
+				if c.dueMs > 80_000 {
+					s.wantAt(80_000, 0)
+					s.send("in", 80_000)
+					s.wantAt(90_000, 0)
+					s.send("in", 55_000)
+				}
+				s.wantAt(c.dueMs-1, 0)
+				s.wantAt(c.dueMs, 1)
+				if rows := strings.Join(s.rowsOf("q"), ""); !strings.Contains(rows, fmt.Sprintf(`"n":%d`, c.count)) {
+					s.t.Errorf("the results are %s", rows)
+				}
+			}, func(c *manage.ManagerConfig) { c.Sinks = c.Topics.(*fakebus.Bus).Sinks() })
+		})
+	}
+}
+
 // TestOtherTimesIgnoreLogTime: log time does not advance a watermark of producer-set times, because future records may
 // have any such time.
 func TestOtherTimesIgnoreLogTime(t *testing.T) {

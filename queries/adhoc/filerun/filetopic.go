@@ -336,6 +336,9 @@ func (s fileTopics) Read(topic string, p int32, from log.Offset, _ int, buf []by
 	return f.read(p, from, buf)
 }
 
+// Gaps implements bus.TopicReader. A file has none.
+func (s fileTopics) Gaps(string, int32) (bus.Gaps, error) { return nil, nil }
+
 // Wait implements bus.TopicReader.
 func (s fileTopics) Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error) {
 	f, err := s.of(topic)

@@ -30,9 +30,10 @@ type Bus struct {
 	docs    map[docKey]bus.Doc
 	version uint64
 	changed map[uint64]chan struct{}
-	timeMs  int64 // append time
-	nowMs   int64 // log time
-	asked   int   // calls of Quiet
+	timeMs  int64    // append time
+	nowMs   int64    // log time
+	gaps    bus.Gaps // of all partitions
+	asked   int      // calls of Quiet
 	applied func(bus.Txn)
 	calls   int
 	judge   func(call int, t bus.Txn) Outcome
@@ -361,6 +362,21 @@ func (b *Bus) LogTimes(ctx context.Context, name string, _ int64) (list []bus.Pa
 		list = append(list, at)
 	}
 	return list, ctx.Err()
+}
+
+// AddGap adds a gap to all partitions. It must not begin before the log time, or before an earlier gap.
+func (b *Bus) AddGap(gap bus.Gap) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.gaps = append(b.gaps, gap)
+}
+
+// Gaps implements bus.Topics.
+func (b *Bus) Gaps(name string, p int32) (bus.Gaps, error) {
+	_, _, err := b.partition(name, p)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.gaps, err
 }
 
 // OffsetAtTime implements bus.Topics.

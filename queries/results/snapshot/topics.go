@@ -215,6 +215,14 @@ func (t *topics) Partition(topic string, p int32) (bus.Partition, error) {
 	return t.stored(topic, p)
 }
 
+// Gaps implements bus.TopicReader.
+func (t *topics) Gaps(topic string, p int32) (bus.Gaps, error) {
+	if t.served[topic] != nil {
+		return nil, nil
+	}
+	return t.TopicReader.Gaps(topic, p)
+}
+
 // stored returns a partition of the log as it was when the run began.
 func (t *topics) stored(topic string, p int32) (bus.Partition, error) {
 	if f := t.frozen[topic]; f != nil && int(p) < len(f.partitions) {

@@ -73,7 +73,11 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 			if err != nil {
 				return allHistory(err)
 			}
-			missed = max(missed, min(before, dataflow.Time(*progress.Highest)))
+			highest, err := s.highestRead(&p.Sources[0], int32(partition), *progress.Highest)
+			if err != nil {
+				return allHistory(err)
+			}
+			missed = max(missed, min(before, highest))
 		}
 	}
 	if missed == dataflow.MinTime {
@@ -135,4 +139,17 @@ func startOf(topics bus.Topics, source *plan.Source, partition int32) (log.Offse
 		return 0, fmt.Errorf("look at %s/%d: %w", source.Topic, partition, err)
 	}
 	return source.StartIn(topics, p)
+}
+
+// highestRead returns a bound of the times that a query has read from a partition, given the highest one in its
+// checkpoint. With "max_delay", that time stands still during a gap.
+func (s *Sweeper) highestRead(source *plan.Source, partition int32, savedMs int64) (dataflow.Time, error) {
+	if source.MaxDelay == 0 {
+		return dataflow.Time(savedMs), nil
+	}
+	gaps, err := s.Topics.Gaps(source.Topic, partition)
+	if gap, ok := gaps.At(savedMs + 1); ok {
+		savedMs = gap.UntilMs
+	}
+	return dataflow.Time(savedMs), err
 }

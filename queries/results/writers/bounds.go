@@ -111,9 +111,14 @@ func (w *writer) byMaxDelay(
 	}
 	times, err := w.index.topics.LogTimes(ctx, source.Topic, int64(wanted.Plus(source.WatermarkDelay())))
 	for p := range min(len(times), len(read)) {
-		if read[p].Offset >= times[p].End {
-			watermarks[p] = dataflow.Time(times[p].LogMs).Minus(source.WatermarkDelay())
+		if read[p].Offset < times[p].End {
+			continue
 		}
+		gaps, err := w.index.topics.Gaps(source.Topic, int32(p))
+		if err != nil {
+			return nil, err
+		}
+		watermarks[p] = dataflow.Time(gaps.Excuse(times[p].LogMs)).Minus(source.WatermarkDelay())
 	}
 	return watermarks, err
 }

@@ -79,6 +79,14 @@ func (t *Topics) Partition(topic string, p int32) (bus.Partition, error) {
 	return t.Base.Partition(topic, p)
 }
 
+// Gaps returns the gaps in the log time of a partition.
+func (t *Topics) Gaps(topic string, p int32) (bus.Gaps, error) {
+	if t.isAdded(topic, p) {
+		return nil, nil
+	}
+	return t.Base.Gaps(topic, p)
+}
+
 // Read reads records.
 func (t *Topics) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 	if t.isAdded(topic, p) {

@@ -137,6 +137,7 @@ type topicTime struct {
 	topics  bus.Topics
 	topic   string
 	bounded bool // true if the job stops at fixed offsets, and so ignores newly added partitions
+	excuses bool // true if time stands still in the gaps of a partition, as it does for "max_delay"
 	buf     []byte
 }
 
@@ -158,9 +159,29 @@ func (t *topicTime) completeUpTo(
 				return all, err
 			}
 		}
+		if one, err = t.excuse(int32(p), one, wanted); err != nil {
+			return all, err
+		}
 		all = all.min(one)
 	}
 	return all, nil
+}
+
+// excuse applies the gaps of a partition to times that have just been read from it. If wanted is in a gap, it is
+// reached only at the end of that. The clock is set back by the difference, so that the caller does not poll earlier.
+func (t *topicTime) excuse(partition int32, c completeness, wanted dataflow.Time) (completeness, error) {
+	if !t.excuses {
+		return c, nil
+	}
+	gaps, err := t.topics.Gaps(t.topic, partition)
+	if err != nil {
+		return c, fmt.Errorf("ask for the outages of %s/%d: %w", t.topic, partition, err)
+	}
+	c.time = dataflow.Time(gaps.Excuse(int64(c.time)))
+	if gap, ok := gaps.At(int64(wanted)); ok {
+		c.clock = c.clock.Minus(gap.UntilMs - int64(wanted))
+	}
+	return c, nil
 }
 
 func (t *topicTime) logTimes(ctx context.Context, wanted dataflow.Time) ([]bus.PartitionTime, error) {

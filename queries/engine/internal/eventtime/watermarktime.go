@@ -20,6 +20,7 @@ type watermarkTime struct {
 func (e *timeSourceFactory) watermarkOf(s *plan.Source) watermarkTime {
 	own := topicTime{topics: e.topics, topic: s.Topic}
 	if s.Writer == nil {
+		own.excuses = s.MaxDelay > 0
 		return watermarkTime{&own, s.WatermarkDelay()}
 	}
 	of := &queryTime{factory: e, input: s, results: own, ofWatermark: true, reached: dataflow.MinTime}
@@ -51,9 +52,13 @@ func (w watermarkTime) watermarkBounds(
 		return nil, dataflow.MinTime, err
 	}
 	clock = dataflow.MaxTime
-	for _, p := range times {
-		list = append(list, watermarkBound{from: p.End, watermark: dataflow.Time(p.LogMs).Minus(w.delayMs)})
-		clock = min(clock, dataflow.Time(p.ClockMs).Minus(w.delayMs))
+	for i, p := range times {
+		c := completeness{dataflow.Time(p.LogMs), dataflow.Time(p.ClockMs)}
+		if c, err = topic.excuse(int32(i), c, wanted.Plus(w.delayMs)); err != nil {
+			return nil, dataflow.MinTime, err
+		}
+		c = c.minus(w.delayMs)
+		list, clock = append(list, watermarkBound{from: p.End, watermark: c.time}), min(clock, c.clock)
 	}
 	return list, clock, nil
 }

@@ -63,6 +63,9 @@ type Reader struct {
 	Marker *checkpoint.IdleMarker // the latest idle marker; nil if there is none
 	Guided bool                   // whether the watermark follows only idle markers, and ignores event times
 
+	gaps    bus.Gaps   // see GapsBefore
+	gapsEnd log.Offset // gaps is final for the records before this offset
+
 	AppendedMs int64 // append time of the last record that this job has processed
 
 	// For the scheduler.
@@ -163,6 +166,19 @@ func (r *Reader) Refresh(topics bus.Topics) (bool, error) {
 	r.size, r.grown = p.Bytes, p.Bytes-cmp.Or(r.size, p.Bytes)
 	r.First, r.End, r.Compacted, r.Withheld = p.First, p.Next, p.Compacted, p.Withheld > 0
 	return r.Backlog() > 0, nil
+}
+
+// GapsBefore returns the gaps in log time for the records before an offset, if "max_delay" needs them. The node must
+// have shown that these records exist, by a read or by Refresh.
+func (r *Reader) GapsBefore(topics bus.Topics, end log.Offset) (bus.Gaps, error) {
+	if r.Source.MaxDelay > 0 && end > r.gapsEnd {
+		gaps, err := topics.Gaps(r.Topic, r.Partition)
+		if err != nil {
+			return nil, fmt.Errorf("look at %s: %w", r, err)
+		}
+		r.gaps, r.gapsEnd = gaps, max(end, r.End)
+	}
+	return r.gaps, nil
 }
 
 // Read fills b with the next records, up to the given number of rows and bytes. It reads at least one record if any is

@@ -1,0 +1,148 @@
+package cluster
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"leat/internal/feature"
+	"leat/internal/testenv"
+	"leat/log/bus"
+)
+
+// gaps returns those of the first partition of topic t, after a write to it.
+func (r *running) gaps(t *testing.T) bus.Gaps {
+	t.Helper()
+	testenv.Succeeds(t, "a record is written", func() error {
+		ctx := within(t, 5*time.Second)
+		if _, err := r.Forwarding().Append(ctx, bus.Append{Topic: "t", Block: block("a")}); err != nil {
+			return err
+		}
+		return r.Barrier(ctx, bus.MetaShard, "t")
+	})
+	gaps, err := r.Gaps("t", 0)
+	must(t, err)
+	return gaps
+}
+
+// wantLastGap checks the beginning and the end of the last gap, each to three seconds.
+func wantLastGap(t *testing.T, gaps bus.Gaps, from time.Time, length time.Duration) {
+	t.Helper()
+	isNear := func(ms int64, want time.Time) bool { return time.UnixMilli(ms).Sub(want).Abs() < 3*time.Second }
+	last := len(gaps) - 1
+	if last < 0 || !isNear(gaps[last].FromMs, from) || !isNear(gaps[last].UntilMs, from.Add(length)) {
+		t.Fatalf("the gaps are %v, want one of %v from %d", gaps, length, from.UnixMilli())
+	}
+}
+
+// TestGapsOfLoneNode: a gap lasts from the stop to the start, however long the node is idle before and after that.
+func TestGapsOfLoneNode(t *testing.T) { virtual(t, testGapsOfLoneNode) }
+func testGapsOfLoneNode(t *testing.T) {
+	clock := newWallClock()
+	c := Config{Dir: t.TempDir(), Clock: clock.now, DataShards: 1}
+	r := start(t, c)
+	_, err := r.CreateTopic(within(t, testenv.Patience), "t", 1)
+	must(t, err)
+	restart := func(outage time.Duration) (stopped time.Time) {
+		stopped = clock.now()
+		must(t, r.stop())
+		time.Sleep(outage)
+		r = start(t, c)
+		return stopped
+	}
+	clock.advance(time.Hour)
+	stopped := restart(8 * time.Second)
+	time.Sleep(30 * time.Second)
+	wantLastGap(t, r.gaps(t), stopped, 16*time.Second)
+	stopped = restart(9 * time.Minute)
+	two := r.gaps(t)
+	wantLastGap(t, two, stopped, 10*time.Minute)
+
+	restart(11 * time.Minute)
+	if got := r.gaps(t); len(got) != 2 || !slices.Equal(got, two) {
+		t.Errorf("after a long outage, the gaps are %v", got)
+	}
+	r.shards.Get(firstDataShard).Clock.Follow(clock.now().Add(time.Hour).UnixMilli())
+	r.gaps(t)
+	restart(8 * time.Second)
+	if got := r.gaps(t); !slices.Equal(got, two) {
+		t.Errorf("with a log time that is ahead of the clock, the gaps are %v", got)
+	}
+}
+
+// TestGapOfIdleShard: the time for which an idle shard had a working leader is not part of its outage.
+func TestGapOfIdleShard(t *testing.T) { virtual(t, testGapOfIdleShard) }
+func testGapOfIdleShard(t *testing.T) {
+	g := startAt(t, feature.Latest, feature.Latest, feature.Latest)
+	g.createTopic("t", 1)
+	time.Sleep(2 * time.Minute)
+	leader, failed := g.leader(firstDataShard), time.Now()
+	g.stop(leader)
+	gaps := g.anyNode().gaps(t)
+	wantLastGap(t, gaps, failed.Add(-15*time.Second), 30*time.Second)
+	g.restart(leader)
+	if got := g.nodes[leader].gaps(t); len(got) == 0 || got[len(got)-1].FromMs != gaps[len(gaps)-1].FromMs {
+		t.Errorf("the former leader has the gaps %v, the others had %v", got, gaps)
+	}
+}
+
+// TestGapsNeedTheClusterVersion: an outage that begins while a member could not apply a gap is not recorded.
+func TestGapsNeedTheClusterVersion(t *testing.T) { virtual(t, testGapsNeedTheClusterVersion) }
+func testGapsNeedTheClusterVersion(t *testing.T) {
+	old := feature.Gaps.Since - 1
+	g := startAt(t, feature.Latest, feature.Latest, old)
+	g.createTopic("t", 1)
+	outage := func(third feature.Version) (stopped time.Time) {
+		for i := range g.nodes {
+			g.stop(i)
+		}
+		stopped = time.Now()
+		time.Sleep(20 * time.Second)
+		g.startAt(feature.Latest, feature.Latest, third)
+		g.wantVersion(third)
+		return stopped
+	}
+	for _, third := range []feature.Version{old, feature.Latest} {
+		outage(third)
+		if gaps := g.nodes[0].gaps(t); len(gaps) > 0 {
+			t.Fatalf("with a member of release %s, the gaps are %v", third, gaps)
+		}
+	}
+	lastWrite := time.Now()
+	stopped := outage(feature.Latest)
+	if gaps := g.nodes[0].gaps(t); gaps.Excuse(stopped.Add(40*time.Second).UnixMilli()) > lastWrite.UnixMilli() {
+		t.Errorf("after the upgrade, the gaps are %v for an outage from %d", gaps, stopped.UnixMilli())
+	}
+}
+
+// TestGapsAreCopied: a restored backup, a new replica and a partition in a new shard all have the earlier gaps.
+func TestGapsAreCopied(t *testing.T) { virtual(t, testGapsAreCopied) }
+func testGapsAreCopied(t *testing.T) {
+	const partitions = 6
+	c := Config{Dir: t.TempDir(), DataShards: 1}
+	alone := start(t, c)
+	_, err := alone.CreateTopic(within(t, testenv.Patience), "t", partitions)
+	must(t, err)
+	must(t, alone.stop())
+	time.Sleep(8 * time.Second)
+	alone = start(t, c)
+	want := alone.gaps(t)
+	file := alone.backUp(t)
+	must(t, alone.stop())
+	time.Sleep(time.Hour)
+
+	g := startGroup(t, 3, func(c *Config) { c.Restore = file })
+	g.addShards(3)
+	if shards := g.nodes[0].shardsOf(t, "t"); len(want) != 1 || countDistinct(shards) != 3 {
+		t.Fatalf("the gaps are %v, and the partitions are in %v", want, shards)
+	}
+	joined := g.add("d")
+	for _, r := range []*running{g.nodes[0], g.nodes[joined]} {
+		r.awaitReady(t)
+		for p := range int32(partitions) {
+			if got, err := r.Gaps("t", p); err != nil || len(got) == 0 || got[0] != want[0] {
+				t.Errorf("partition %d has the gaps %v, want %v first: %v", p, got, want, err)
+			}
+		}
+	}
+}
