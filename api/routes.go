@@ -195,7 +195,8 @@ func routeTable(h handlers) []route {
 		{"GET", "/kv/:namespace/*", access.KV, []string{"stale"}, sends[keys.Value](h.keys.Get), "Read a key."},
 		{"DELETE", "/kv/:namespace/*", access.KV, []string{"cas"}, answers(h.keys.Delete), "Delete a key."},
 
-		{"POST", "/sql", queries.SQLScopes, []string{"format", "timeout_ms", "notices", "await_sources", "allow_loss"},
+		{"POST", "/sql", queries.SQLScopes,
+			[]string{"format", "timeout_ms", "notices", "await_sources", "allow_loss", "from_now"},
 			sends[queries.SQLAnswer](h.sql.Execute).reads(queries.SQLRequest{}).or("application/x-ndjson text/csv"),
 			"Run SQL statements once."},
 

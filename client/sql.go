@@ -22,6 +22,8 @@ type Statement struct {
 	Timeout time.Duration `json:"-"`
 	// AllowLoss permits a change of a definition although a view loses rows when it is rebuilt.
 	AllowLoss bool `json:"-"`
+	// FromNow lets a replaced materialized view keep its state where that is possible.
+	FromNow bool `json:"-"`
 }
 
 // SQLColumn is a column of a result.
@@ -65,6 +67,9 @@ func (s *Statement) request(format string) (Request, error) {
 	}
 	if s.AllowLoss {
 		r.Query.Set("allow_loss", "1")
+	}
+	if s.FromNow {
+		r.Query.Set("from_now", "1")
 	}
 	return r, err
 }

@@ -58,7 +58,8 @@ func (h *SQL) Execute(req *transport.Request) error {
 	notices, third := req.Params.Choice("notices", "header", "header", "line")
 	awaitSources, fourth := req.Params.Flag("await_sources")
 	allowLoss, fifth := req.Params.Flag("allow_loss")
-	if err := cmp.Or(err, other, third, fourth, fifth); err != nil {
+	fromNow, sixth := req.Params.Flag("from_now")
+	if err := cmp.Or(err, other, third, fourth, fifth, sixth); err != nil {
 		return err
 	}
 	if notices == "line" && format != "ndjson" {
@@ -71,7 +72,7 @@ func (h *SQL) Execute(req *transport.Request) error {
 	guard := newSQLGuard(req.Grants, nil, auditChanges(req.Auditor()))
 	defer guard.audit(req)
 	r.Guard, r.Timeout = guard, cmp.Or(time.Duration(ms)*time.Millisecond, statements.DefaultTimeout)
-	r.AwaitSources, r.AllowLoss = awaitSources, allowLoss
+	r.AwaitSources, r.AllowLoss, r.FromNow = awaitSources, allowLoss, fromNow
 	if format != "json" {
 		return h.download(req, r, guard, format == "csv", notices == "line")
 	}

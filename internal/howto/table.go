@@ -126,7 +126,7 @@ func Table() []Translation {
 		{Timeout, "--timeout", "SET statement_timeout"},
 		{Force, "--force", ""},
 		{Prune, "--prune", ""},
-		{FromNow, "--from-now", ""},
+		{FromNow, "--from-now", `"SET leat.from_now = on"`},
 		{Prefix, "--prefix", ""},
 		{Repartition, "--repartition", ""},
 		{NoTTL, "--ttl 0", ""},

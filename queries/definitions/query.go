@@ -55,7 +55,7 @@ func (q *querySpec) apply(ctx context.Context, at *site) (result change.Redefine
 		_, result.Warnings, _, err = at.queries.Changes.Create(ctx, q.body)
 	} else if err == nil {
 		result, err = at.queries.Changes.Redefine(ctx, change.Redefinition{
-			Name: q.name, Spec: q.body, AllowLoss: q.AllowLoss, FromNow: q.fromNow(),
+			Name: q.name, Spec: q.body, AllowLoss: q.AllowLoss, FromNow: q.FromNow,
 		})
 	}
 	if err == nil {
@@ -64,11 +64,4 @@ func (q *querySpec) apply(ctx context.Context, at *site) (result change.Redefine
 	audience := statements.AudienceOf(at.Guard, at.queries)
 	result.Warnings = audience.Texts(result.Warnings)
 	return result, audience.Error(err)
-}
-
-func (r *run) fromNow() change.FromNow {
-	if r.FromNow {
-		return change.FromNowRequested
-	}
-	return change.FromNowOffered
 }

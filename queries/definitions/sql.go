@@ -106,7 +106,7 @@ func (s *statement) apply(ctx context.Context, at *site) (result change.Redefine
 	if s.isImplied {
 		return result, nil
 	}
-	request := statements.Request{Guard: at.Guard, AllowLoss: s.AllowLoss, FromNow: s.fromNow(), Timeout: stepTime}
+	request := statements.Request{Guard: at.Guard, AllowLoss: s.AllowLoss, FromNow: s.FromNow, Timeout: stepTime}
 	if s.topic == s.name {
 		request.MadeTopic = at.madeTopics[s.topic]
 	}

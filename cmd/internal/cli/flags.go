@@ -84,6 +84,11 @@ func AllowLossFlag(flags *pflag.FlagSet, value *bool) {
 	flags.BoolVar(value, "allow-loss", false, "make a change even if records or rows are lost by it")
 }
 
+// FromNowFlag adds --from-now.
+func FromNowFlag(flags *pflag.FlagSet, value *bool) {
+	flags.BoolVar(value, "from-now", false, "apply changed queries to new records only, if their state fits")
+}
+
 // ParseTime parses text, the value of the named flag, as a time. It returns the zero time for "".
 func ParseTime(flag, text string) (time.Time, error) {
 	if text == "" {

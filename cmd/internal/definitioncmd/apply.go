@@ -81,8 +81,7 @@ func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *c
 	})
 	c.Flags().StringVar(&r.options.Prefix, "prefix", "", prefixUsage)
 	c.Flags().BoolVar(&r.options.Prune, "prune", false, "drop the plain views and queries that have no file")
-	c.Flags().BoolVar(&r.options.FromNow, "from-now", false,
-		"apply changed queries to new records only, if their state fits")
+	cli.FromNowFlag(c.Flags(), &r.options.FromNow)
 	cli.AllowLossFlag(c.Flags(), &r.options.AllowLoss)
 	r.ClientFlags(c)
 	return c

@@ -36,6 +36,7 @@ type sqlRun struct {
 	params    []string
 	timeout   time.Duration
 	allowLoss bool
+	fromNow   bool
 	client    *client.Client
 }
 
@@ -64,6 +65,7 @@ If no data follows the statement, it is read from standard input.`,
 	flags.StringArrayVar(&r.params, "param", nil, "value of $1; once more for $2, and so on")
 	flags.DurationVar(&r.timeout, "timeout", time.Minute, "time after which a statement is cancelled, at most 1h")
 	cli.AllowLossFlag(flags, &r.allowLoss)
+	cli.FromNowFlag(flags, &r.fromNow)
 	cli.SingleValued(flags, "file")
 	cli.SingleValued(flags, "to")
 	s.ClientFlags(c)
@@ -136,7 +138,7 @@ func (r *sqlRun) readInput(from io.Reader) (string, error) {
 }
 
 func (r *sqlRun) statement(piece sqltext.Piece) (s client.Statement, err error) {
-	s = client.Statement{SQL: piece.Text, Data: piece.Data, Timeout: r.timeout, AllowLoss: r.allowLoss}
+	s = client.Statement{SQL: piece.Text, Data: piece.Data, Timeout: r.timeout, AllowLoss: r.allowLoss, FromNow: r.fromNow}
 	for _, param := range r.params {
 		s.Params = append(s.Params, param)
 	}

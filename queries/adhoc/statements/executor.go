@@ -84,8 +84,8 @@ type Request struct {
 	AwaitSources bool
 	// AllowLoss is change.Redefinition.AllowLoss. The setting leat.allow_loss has the same effect.
 	AllowLoss bool
-	// FromNow is change.Redefinition.FromNow.
-	FromNow change.FromNow
+	// FromNow is change.Redefinition.FromNow. The setting leat.from_now has the same effect.
+	FromNow bool
 	// MadeTopic is for Converge: the ID of the topic that the caller has created for the table of a CREATE TABLE.
 	MadeTopic uint64
 	// CopyData has the rows for a COPY … FROM STDIN whose data is not inline in SQL.

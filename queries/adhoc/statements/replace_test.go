@@ -392,3 +392,15 @@ func TestForecastAfterListingNames(t *testing.T) {
 	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW v AS SELECT id FROM other`}, "CREATE VIEW",
 		`materialized view "n2" does not work with the new definition`)
 }
+
+// TestReplacingFromNow: the rows that the old definition has written stay, although their records are gone.
+func TestReplacingFromNow(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1), (10);
+		CREATE MATERIALIZED VIEW m AS SELECT sum(v) AS total FROM s WHERE v > 0; TABLE m`, "11")
+	n.trim("s")
+	const replace = `CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT sum(v) AS total FROM s WHERE v > 5`
+	n.wantRebuilt(replace, "55000…")
+	n.wantRebuilt(`SET leat.from_now = on; `+replace+`; INSERT INTO s VALUES (2), (20); TABLE m`, "31")
+}

@@ -33,8 +33,8 @@ type cascade struct {
 	// rootPlan is the plan of the changed query's new version. It is nil unless the change starts a rebuild of that
 	// query.
 	rootPlan *plan.Plan
-	// rootEditable is true if the changed query could avoid a rebuild with FromNowRequested, which applies the new spec to
-	// new records only. The user may then get a hint that suggests this option.
+	// rootEditable is true if the changed query could avoid a rebuild with Redefinition.FromNow. The user may then
+	// get a hint that suggests this option.
 	rootEditable bool
 
 	// repeated is true if the caller repeats a change that is already stored. Only missing or failed rebuilds are then

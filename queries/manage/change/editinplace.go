@@ -10,31 +10,12 @@ import (
 	"leat/queries/stored/catalogue"
 )
 
-// FromNow says whether a Redefinition may apply a new spec to future records only, and keep the rows that the old spec
-// has produced.
-type FromNow uint8
-
-// The values of FromNow.
-const (
-	// FromNowUnavailable rebuilds the query. The user's command has no option to apply the spec to new records only.
-	FromNowUnavailable FromNow = iota
-	// FromNowOffered rebuilds the query. The user's command has an option to apply the spec to new records only, but the
-	// user did not set it. If the rebuild is refused, the error suggests that option where it would work.
-	FromNowOffered
-	// FromNowRequested keeps the existing rows, and applies the spec to new records only. The query is rebuilt only if it
-	// cannot be edited in place.
-	FromNowRequested
-)
-
 // editInPlace tries to replace q's spec without a rebuild, and returns the resulting catalogue entry. text is the new
 // spec. sameRows is true if the old and the new spec compute the same rows. ok is false if q has to be rebuilt instead.
 func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e catalogue.Entry, ok bool, err error) {
-	if !sameRows && c.change.FromNow == FromNowUnavailable {
-		return e, false, nil
-	}
 	var readers bus.Txn
 	edited, compatible, err := c.planEdit(q, text, &readers)
-	switch requested := c.change.FromNow == FromNowRequested; {
+	switch requested := c.change.FromNow; {
 	case !sameRows && !requested:
 		c.rootEditable = compatible
 		// Ignore err: the edit was only a trial, to find out whether to suggest it to the user.

@@ -50,8 +50,9 @@ type Redefinition struct {
 	Lenient bool
 	// AllowLoss permits a rebuild that would lose rows, or write duplicates to a sink.
 	AllowLoss bool
-	// FromNow says whether the new Spec may be applied to future records only, which avoids a rebuild.
-	FromNow FromNow
+	// FromNow keeps the existing rows, and applies the new Spec to further records only. The query is then rebuilt only
+	// if it cannot be edited in place.
+	FromNow bool
 }
 
 // Redefined is the result of a Redefinition. Its lists are in dependency order, and name only queries that the caller

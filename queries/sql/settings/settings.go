@@ -89,6 +89,9 @@ func (v *Values) AwaitsSources() bool { return v.orDefaults().changed[awaitSourc
 // AllowsLoss returns leat.allow_loss.
 func (v *Values) AllowsLoss() bool { return v.orDefaults().changed[allowLoss] == "on" }
 
+// AppliesFromNow returns leat.from_now.
+func (v *Values) AppliesFromNow() bool { return v.orDefaults().changed[fromNow] == "on" }
+
 // RefusesWritesInTransaction returns leat.refuse_writes_in_transaction.
 func (v *Values) RefusesWritesInTransaction() bool {
 	return v.orDefaults().changed[RefuseWritesInTransaction] == "on"
