@@ -17,6 +17,7 @@ import (
 	"leat/log"
 	"leat/queries/adhoc/browse"
 	"leat/queries/engine/monitor"
+	"leat/queries/manage/change"
 	"leat/queries/manage/preview"
 	"leat/queries/manage/status"
 	"leat/queries/output"
@@ -132,6 +133,11 @@ func (f *fakeQueries) Replace(
 ) (name string, warnings spec.Warnings, existing bool, err error) {
 	name, _, existing, err = f.Rebuild(ctx, body)
 	return name, spec.Warnings{"replaced"}, existing, err
+}
+
+func (f *fakeQueries) Assess(_ context.Context, _ change.Method, body []byte) (change.Assessment, spec.Warnings, error) {
+	_, err := f.parse(body)
+	return change.Assessment{}, nil, err
 }
 
 func (f *fakeQueries) Validate(_ context.Context, body []byte) (spec.Warnings, error) {

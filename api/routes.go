@@ -219,7 +219,7 @@ func routeTable(h handlers) []route {
 			"Run a query spec once over all records and store nothing."},
 		{"GET", "/queries", access.Query, nil, answers(h.queries.List), "List the queries with their status."},
 		{"GET", "/queries/:query", access.Query, nil, answers(h.queries.Get), "The status of a query."},
-		{"PUT", "/queries/:query", access.Query, []string{"state", "node", "allow_loss"},
+		{"PUT", "/queries/:query", access.Query, []string{"state", "node", "allow_loss", "dry_run"},
 			sends[queries.Created](h.queries.Put).reads(querySpec{}).creates(),
 			"Start or change a query."},
 		{"POST", "/queries/:query/pause", access.Query, nil, answers(h.queries.Pause), "Pause a query."},

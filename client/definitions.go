@@ -52,6 +52,8 @@ type DefinitionChange struct {
 	Unchecked bool   `json:"unchecked,omitempty"` // it is checked only when its source exists
 	// RenamedFrom is the former name of a query that continues under Name.
 	RenamedFrom string `json:"renamed_from,omitempty"`
+	// Assessment is nil unless the definition of a query changes.
+	Assessment *Assessment `json:"assessment,omitempty"`
 }
 
 // AppliedDefinitions describes the changes that files ask for.

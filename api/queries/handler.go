@@ -49,6 +49,8 @@ type Created struct {
 	// Rebuilding is only set in the answer to state=rebuild and state=replace. It says whether a rebuild has started or
 	// continues.
 	Rebuilding *bool `json:"rebuilding,omitempty"`
+	// Assessment is only set in the answer to a dry run.
+	change.Assessment
 }
 
 // Create answers POST /queries with Created: 201, or 200 if the same query was there.
@@ -82,8 +84,12 @@ func (h *Handler) Put(req *transport.Request) error {
 		return err
 	}
 	allowLoss, err := req.Params.Flag("allow_loss")
-	if err != nil {
+	dryRun, other := req.Params.Flag("dry_run")
+	if err := cmp.Or(err, other); err != nil {
 		return err
+	}
+	if dryRun {
+		return h.assess(req, change.Method(state), written, allowLoss)
 	}
 	if state != "" {
 		action, change := "edit", h.queries.Changes.Edit

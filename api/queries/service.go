@@ -9,6 +9,7 @@ import (
 	"leat/queries/adhoc/browse"
 	"leat/queries/engine/monitor"
 	"leat/queries/manage"
+	"leat/queries/manage/change"
 	"leat/queries/manage/preview"
 	"leat/queries/manage/status"
 	"leat/queries/output"
@@ -58,6 +59,8 @@ type Changes interface {
 	Rebuild(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
 	// Replace is like Rebuild, but the new spec takes over where the old one ends, and repeats no rows.
 	Replace(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
+	// Assess is the dry run of Edit, Replace or Rebuild.
+	Assess(ctx context.Context, how change.Method, body []byte) (change.Assessment, spec.Warnings, error)
 	// BrokenViews returns a warning for each view of SQL that an edit or the deletion of a query has broken.
 	BrokenViews(ctx context.Context, query string) spec.Warnings
 	// AwaitBegin waits until a query that starts at the latest record has stored where it begins, or returns a warning.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/diff"
 
+	"leat/queries/adhoc/statements"
 	"leat/queries/manage/change"
 	"leat/queries/spec/sqltable"
 )
@@ -34,6 +35,8 @@ type Change struct {
 	Unchecked bool `json:"unchecked,omitempty"`
 	// RenamedFrom is the former name of a query that continues under Name.
 	RenamedFrom string `json:"renamed_from,omitempty"`
+	// Assessment says what a query with a changed definition keeps, loses and repeats.
+	Assessment *change.Assessment `json:"assessment,omitempty"`
 }
 
 // trial runs steps on overlays, and notes their changes.
@@ -146,6 +149,10 @@ func (t *trial) tryOne(ctx context.Context, s *step) error {
 	t.warnOf(s, result.Warnings)
 	if before != after {
 		t.note(s, before, after)
+	}
+	if a := result.Assessment; a != nil && before != after {
+		audience := statements.AudienceOf(t.Guard, t.site.queries)
+		t.change(s, Alter).Assessment = new(a.Redacted(audience.Text))
 	}
 	t.noteRebuilds(ctx, result)
 	return err

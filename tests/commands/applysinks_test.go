@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -131,6 +132,7 @@ func TestApplyFromNow(t *testing.T) {
 		r.await("", 91)
 		d.write(path, strings.Replace(text, "> 90", "> 80", 1))
 		d.want(1, "use --from-now", "apply", "DIR")
+		d.want(4, "applies from now on", "diff", "DIR", "--from-now")
 		d.edit("--from-now")
 		d.want(0, "", "sql", "INSERT INTO heat VALUES (70), (86)")
 		r.await("", 91, 86)
@@ -143,6 +145,22 @@ func TestApplyFromNow(t *testing.T) {
 		d.write("q.sql", view("SELECT v AS other FROM heat WHERE v > 80"))
 		d.want(1, `would break view "above"`, "apply", "DIR", "--from-now", "--allow-loss")
 	}
+}
+
+func TestDryRunOfAnEdit(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	const total = `{"name": "total", "source": {"topic": "heat"}, "emit": "changes", "max_state_bytes": "1MiB", %s}`
+	d.write("heat.sql", heatTable, "queries/q.json", fmt.Sprintf(total, `"aggregate": {"n": "count()"}`))
+	d.want(0, "applied 2", "apply", "DIR")
+	d.write("queries/q.json", fmt.Sprintf(total, `"aggregate": {"n": "count()", "s": "sum(v)"}`))
+	edit := []string{"query", "edit", "total", "-f", filepath.Join(d.dir, "queries/q.json"), "--dry-run"}
+	d.want(0, "kept: /aggregate/s: counts from now on", edit...)
+	d.want(0, `"rebuild_loses"`, append(edit, "-o", "json")...)
+	d.write("queries/q.json", fmt.Sprintf(total, `"aggregate": {"n": "count()"}, "group_by": ["v"]`))
+	d.want(4, "would be refused", edit...)
+	d.want(0, "needs a rebuild: /group_by", append(edit, "--replace")...)
+	d.want(4, "needs a rebuild: /group_by", "diff", "DIR") // no dry run has changed the query
 }
 
 func TestApplyNamesLostAndRepeatedRows(t *testing.T) {

@@ -236,6 +236,11 @@ func printChanges(w io.Writer, changes []client.DefinitionChange) error {
 		for text := range strings.Lines(c.Diff) {
 			b.WriteString("    " + text)
 		}
+		if c.Assessment != nil {
+			for _, line := range cli.AssessmentLines(c.Assessment) {
+				b.WriteString("  " + line + "\n")
+			}
+		}
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

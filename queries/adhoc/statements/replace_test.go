@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/stored/authz"
 )
@@ -397,10 +398,17 @@ func TestForecastAfterListingNames(t *testing.T) {
 func TestReplacingFromNow(t *testing.T) {
 	t.Parallel()
 	n := start(t, Limits{})
-	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1), (10);
-		CREATE MATERIALIZED VIEW m AS SELECT sum(v) AS total FROM s WHERE v > 0; TABLE m`, "11")
+	n.want(`CREATE TABLE s (k int, v int); INSERT INTO s VALUES (0, 1), (0, 10);
+		CREATE MATERIALIZED VIEW m AS SELECT k, sum(v) AS total FROM s GROUP BY k; TABLE m`, "0|11")
 	n.trim("s")
-	const replace = `CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT sum(v) AS total FROM s WHERE v > 5`
-	n.wantRebuilt(replace, "55000…")
-	n.wantRebuilt(`SET leat.from_now = on; `+replace+`; INSERT INTO s VALUES (2), (20); TABLE m`, "31")
+	const replace = `CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT k, sum(v) AS total, count(*) AS n FROM s GROUP BY k`
+	n.wantNamed(Request{SQL: "EXPLAIN " + replace}, "with leat.from_now it could keep", "would lose rows: the first records")
+	n.wantNamed(Request{SQL: "EXPLAIN " + replace, FromNow: true}, "the view would keep its state")
+	n.wantNamed(Request{SQL: replace}, "55000", "from_now")
+	session, err := settings.New("ada", "db", 1).With("leat.from_now", "on")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.wantNamed(Request{SQL: replace, Settings: session}, "MATERIALIZED VIEW")
+	n.want(`INSERT INTO s VALUES (0, 20); TABLE m`, "0|31|1")
 }

@@ -441,6 +441,9 @@ func (e *execution) describePlan(ctx context.Context, c *sql.Explain) error {
 		if err = e.awaitViewSources(ctx, view); err == nil {
 			q.Query, _, err = e.bindView(ctx, view.Select, sql.PathOf(e.Settings), false)
 		}
+		if err == nil && view.Replace {
+			e.noticeEffects(ctx, view)
+		}
 	} else if err == nil {
 		q, err = e.bind(ctx, c.Command.(*sql.Select), nil)
 	}

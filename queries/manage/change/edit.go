@@ -120,6 +120,7 @@ type editedEntry struct {
 	catalogue.Entry
 	// withNewSchema is the plan in which the sink has chosen its schema again; nil if the sink keeps its schema.
 	withNewSchema *plan.Plan
+	changes       statecompat.Changes // nil until the plans have been compared
 }
 
 // edit updates e, the catalogue entry of q, with the new spec in text. It returns an error if q cannot keep its state.
@@ -159,6 +160,7 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 	// that it does, because the job may buffer more changes before it stops.
 	mayHoldChanges := saved.HoldsChanges() || old.ChangesEveryMs > 0
 	changes := plan.Compare(old, next, mayHoldChanges)
+	e.changes = changes
 	if err := s.checkChanges(ctx, q, changes); err != nil {
 		return err
 	}

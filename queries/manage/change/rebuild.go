@@ -2,7 +2,6 @@ package change
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"leat/internal/howto"
@@ -83,8 +82,7 @@ func (s *Service) Rebuild(
 				}
 				return q.Rebuild == nil && e.Text == q.Text, catalogue.Put(t, e)
 			}
-			losses = slices.Concat(s.losses.Warnings(q, built), retypedFields(ctx, s.catalogue, q, next),
-				s.compiler.formerLabels(ctx, q, next))
+			losses = append(s.losses.Warnings(q, built), s.typeWarnings(ctx, q, next)...)
 			if q.Paused {
 				losses = append(losses, "the query is paused, so the rebuild waits until it is resumed")
 			}
@@ -95,6 +93,11 @@ func (s *Service) Rebuild(
 		return "", nil, false, err
 	}
 	return name, append(warnings, losses...), existing, nil
+}
+
+// typeWarnings returns the warnings about types and enum labels that differ in next, a new plan for q.
+func (s *Service) typeWarnings(ctx context.Context, q *catalogue.Query, next *plan.Plan) spec.Warnings {
+	return append(retypedFields(ctx, s.catalogue, q, next), s.compiler.formerLabels(ctx, q, next)...)
 }
 
 type allowLossKey struct{}
@@ -114,22 +117,23 @@ func (s *Service) reasonToKeep(ctx context.Context, q, newVersion *catalogue.Que
 	if ctx.Value(allowLossKey{}) != nil || !hasSpec(q) || hasSpec(q.Rebuild) {
 		return ""
 	}
-	losses, lacksRecords := s.losses.WithReaders(q, newVersion)
+	losses := s.losses.WithReaders(q, newVersion)
 	// A different shard means that the caller asks to move the query, and is not merely resending its spec.
 	moves := newVersion.Shard != q.Shard
-	if len(losses) == 0 || moves && !lacksRecords || correctsResults(ctx, newPlan, q) {
+	if len(losses) == 0 || moves && len(losses.Lost()) == 0 || correctsResults(ctx, newPlan, q) {
 		return ""
 	}
 	if p, err := s.catalogue.Compile(ctx, q); err == nil && s.tablesHaveChanged(ctx, p) {
 		return "" // q was stopped by a change to a source table, and can continue only after a rebuild
 	}
 	return notRebuilt + ", because the spec is unchanged and a rebuild may lose or repeat rows: " +
-		strings.Join(losses, "; ") + "; to rebuild it anyway, add " + howto.AllowLoss
+		strings.Join(losses.Texts(), "; ") + "; to rebuild it anyway, add " + howto.AllowLoss
 }
 
 const (
 	notRebuilt       = "nothing is rebuilt"
-	rebuildCancelled = notRebuilt + ": the query already runs with this spec, so its rebuild with another is cancelled"
+	alreadyRuns      = notRebuilt + ": the query already runs with this spec"
+	rebuildCancelled = alreadyRuns + ", so its rebuild with another is cancelled"
 )
 
 // SaysNotRebuilt reports whether warning is one of Rebuild's "nothing is rebuilt" warnings. Such a warning means that

@@ -63,6 +63,8 @@ type Redefined struct {
 	// Rebuilt, and any affected query whose rebuild was already in progress.
 	Awaited  []string
 	Warnings spec.Warnings
+	// Assessment is set in a DryRun, if Redefinition.Spec changes what the query computes.
+	Assessment *Assessment
 }
 
 // Redefine changes a definition and starts the rebuilds that the change requires. It does not wait for them; Rebuilding
@@ -79,7 +81,9 @@ func (s *Service) Redefine(ctx context.Context, change Redefinition) (result Red
 				err = c.declare(declared, replaced == nil)
 			}
 		case change.Spec != nil:
-			err = c.replaceSpec()
+			if err = c.replaceSpec(); err == nil && s.runsNoJobs {
+				err = c.assessSpec()
+			}
 		default:
 			if err = c.run(); err == nil {
 				erased, err = true, change.Erase()
@@ -177,6 +181,30 @@ func (c *cascade) replaceSpec() error {
 	}
 	c.root, c.rootChanged = q.WithEntry(e), !bytes.Equal(bus.EncodeDoc(e), bus.EncodeDoc(q.Entry))
 	return c.run()
+}
+
+// assessSpec assesses the change that replaceSpec has added to the transaction.
+func (c *cascade) assessSpec() error {
+	future := c.compiler.forecast()
+	before, err := c.catalogue.Find(c.change.Name)
+	if err := cmp.Or(err, future.apply(c.ctx, *c.txn)); err != nil {
+		return err
+	}
+	after, err := future.catalogue.Find(c.change.Name)
+	ctx, how := AllowingLoss(c.ctx), ByRebuild // the cascade has checked the losses
+	switch {
+	case err != nil || newest(after).ID == newest(before).ID && after.Resumes == before.Resumes:
+		return err
+	case after.Rebuild == nil:
+		how = ByEdit
+	case after.Rebuild.Handover != nil:
+		how = ByReplace
+	}
+	a, _, err := c.Assess(ctx, how, c.change.Spec)
+	if err == nil {
+		c.result.Assessment = &a
+	}
+	return retryableOnly(err)
 }
 
 // entryWithSpec returns the catalogue entry of q with text as its newest spec. The entry includes a new rebuild only if

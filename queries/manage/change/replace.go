@@ -48,7 +48,7 @@ func (s *Service) Replace(
 		notes, existing = nil, true
 		switch building := s.rebuildOf(q); {
 		case building == nil && isNext(q):
-			notes = spec.Warnings{notRebuilt + ": the query already runs with this spec"}
+			notes = spec.Warnings{alreadyRuns}
 			return putText(t, q, body)
 		case building == q && isNext(q):
 			return putText(t, q, body)
@@ -93,37 +93,57 @@ func (s *Service) Replace(
 func (s *Service) addHandover(
 	ctx context.Context, q *catalogue.Query, v *catalogue.Version, next *plan.Plan,
 ) (warnings spec.Warnings, err error) {
-	built := q.WithVersion(*v, catalogue.Building)
-	if obstacle, err := s.handoverObstacle(q, built, next); err != nil {
-		return nil, err
-	} else if obstacle != "" {
-		return nil, errNotReplaceable(q, obstacle+": "+howto.RebuildWithSpec.For(q.Name)+" computes all rows again")
+	h, losses, err := s.planHandover(ctx, q, q.WithVersion(*v, catalogue.Building), next)
+	if err == nil {
+		err = checkLosses(q, h, losses)
 	}
-	old, err := s.catalogue.Compile(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	v.Handover = handoverBetween(q, built, old, next)
-	s.describeRequest(ctx, q, v.Handover)
-	built = q.WithVersion(*v, catalogue.Building)
-	losses := s.losses.OfHandover(q, built, next)
-	if saved, _, err := checkpoint.Load(s.docs, q.Shard, q.ID); err != nil {
-		return nil, err
-	} else if saved.Draining && v.Handover.Halt {
-		losses = append(losses, catalogue.StoppedInOutput)
-	}
-	if old.PairsOnArrival != next.PairsOnArrival && v.Handover.SameTime && !next.Changes {
-		losses = append(losses, "only one of the two specs has a join that emits pairs without waiting for the "+
-			"watermark, so the newest pairs would be missing or repeated")
-	}
-	if len(losses) > 0 && !v.Handover.AllowLoss {
-		return nil, fault.New(fault.Conflict, "rows_lost", "replacing query %q would lose or repeat rows: %s; to "+
-			"replace it anyway, add %s", q.Name, strings.Join(losses, "; "), howto.AllowLoss).With("losses", losses)
-	}
+	v.Handover = h
 	for _, loss := range losses {
-		warnings = append(warnings, sweep.Warning(q.Name, loss))
+		warnings = append(warnings, sweep.Warning(q.Name, loss.Text))
 	}
-	return slices.Concat(warnings, retypedFields(ctx, s.catalogue, q, next), s.compiler.formerLabels(ctx, q, next)), nil
+	return append(warnings, s.typeWarnings(ctx, q, next)...), nil
+}
+
+// planHandover returns the handover from q to the version built, whose plan is next, and what it would lose.
+func (s *Service) planHandover(
+	ctx context.Context, q, built *catalogue.Query, next *plan.Plan,
+) (h *catalogue.Handover, losses sweep.LossList, _ error) {
+	if obstacle, err := s.handoverObstacle(q, built, next); err != nil {
+		return nil, nil, err
+	} else if obstacle != "" {
+		return nil, nil, errNotReplaceable(q, obstacle+": "+howto.RebuildWithSpec.For(q.Name)+" computes all rows again")
+	}
+	old, err := s.catalogue.Compile(ctx, q)
+	if err != nil {
+		return nil, nil, err
+	}
+	v := built.Version
+	h = handoverBetween(q, built, old, next)
+	s.describeRequest(ctx, q, h)
+	v.Handover = h
+	losses = s.losses.OfHandover(q, q.WithVersion(v, catalogue.Building), next)
+	if saved, _, err := checkpoint.Load(s.docs, q.Shard, q.ID); err != nil {
+		return nil, nil, err
+	} else if saved.Draining && h.Halt {
+		losses = append(losses, sweep.Repetition(catalogue.StoppedInOutput))
+	}
+	if old.PairsOnArrival != next.PairsOnArrival && h.SameTime && !next.Changes {
+		losses = append(losses, sweep.Loss{Repeats: old.PairsOnArrival, Text: "only one of the two specs has a join that " +
+			"emits pairs without waiting for the watermark, so the newest pairs would be missing or repeated"})
+	}
+	return h, losses, nil
+}
+
+// checkLosses returns an error if a handover of q has losses that the caller has not accepted.
+func checkLosses(q *catalogue.Query, h *catalogue.Handover, losses sweep.LossList) error {
+	if len(losses) == 0 || h.AllowLoss {
+		return nil
+	}
+	return fault.New(fault.Conflict, "rows_lost", "replacing query %q would lose or repeat rows: %s; to replace it "+
+		"anyway, add %s", q.Name, strings.Join(losses.Texts(), "; "), howto.AllowLoss).With("losses", losses.Texts())
 }
 
 // handoverObstacle says why the version built, whose plan is next, cannot take over from q, or returns "".

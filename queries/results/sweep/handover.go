@@ -17,14 +17,14 @@ import (
 // OfHandover says what is lost or repeated if next, whose plan is p, takes over from the current version of q. Records
 // that no longer exist count only if a view, the state or another query needs them. The queries that read q are rebuilt
 // without a handover. The token of the caller may not cover these, so their topics are not named.
-func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses []string) {
+func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses LossList) {
 	saved, _, err := checkpoint.Load(l.Docs, q.Shard, q.ID)
 	if err != nil {
-		return []string{unknownLoss(err)}
+		return LossList{{Text: unknownLoss(err)}}
 	}
 	readers, err := l.Catalogue.Dependents(q.Name)
 	if err != nil {
-		return []string{unknownLoss(err)}
+		return LossList{{Text: unknownLoss(err)}}
 	}
 	keepsHistory := next.Parsed.Rows.HasView() || len(readers) > 0
 	for _, source := range p.Sources {
@@ -39,13 +39,10 @@ func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses []str
 			if loss == "" && (keepsHistory || l.stateNeeds(p, next.Handover, &source, &saved)) {
 				loss = l.lostOf(&source, saved.Sources[i])
 			}
-			if loss != "" && !slices.Contains(losses, loss) {
-				losses = append(losses, loss)
-			}
+			losses = losses.with(Loss{Text: loss})
 		}
 	}
-	ofReaders, _ := l.ofReaders(q)
-	return append(losses, ofReaders...)
+	return append(losses, l.ofReaders(q)...)
 }
 
 // unreadOf says that records of a topic are gone which a version has yet to read, or returns "".

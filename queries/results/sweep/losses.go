@@ -45,8 +45,7 @@ func (g gaps) cause(q, next *catalogue.Query) (cause string) {
 // which are rebuilt too, and keys in their sinks.
 func (l Losses) Warnings(q, next *catalogue.Query) (warnings spec.Warnings) {
 	swept := l.sweptKeys(q, next)
-	losses, _ := l.WithReaders(q, next)
-	for _, loss := range losses {
+	for _, loss := range l.WithReaders(q, next).Texts() {
 		if !slices.ContainsFunc(swept, func(w string) bool { return strings.HasPrefix(w, loss) }) {
 			warnings = append(warnings, Warning(q.Name, loss))
 		}
@@ -60,30 +59,28 @@ func Warning(query, loss string) string {
 }
 
 // WithReaders is like Of, but returns all losses, including those of the queries that read q. The token of the caller
-// may not cover these, so their topics are not named. lacksRecords is false if rows would only be repeated.
-func (l Losses) WithReaders(q, next *catalogue.Query) (losses []string, lacksRecords bool) {
+// may not cover these, so their topics are not named.
+func (l Losses) WithReaders(q, next *catalogue.Query) LossList {
 	records, repeats := l.of(q, next, "", nil)
-	ofReaders, readersLack := l.ofReaders(q)
-	losses = slices.DeleteFunc([]string{records, repeats}, func(loss string) bool { return loss == "" })
-	return append(losses, ofReaders...), records != "" || readersLack
+	return append(LossList{}.with(Loss{Text: records}).with(Repetition(repeats)), l.ofReaders(q)...)
 }
 
 // ofReaders is the part of WithReaders that concerns the queries that read q.
-func (l Losses) ofReaders(q *catalogue.Query) (losses []string, lacksRecords bool) {
+func (l Losses) ofReaders(q *catalogue.Query) (losses LossList) {
 	rerun := []string{q.Name}
 	readers, _ := l.Catalogue.Dependents(q.Name)
 	for _, r := range readers {
 		records, repeats := l.of(r, r, "", rerun)
+		depends := fmt.Sprintf("query %q depends on it, and ", r.Name)
 		if records != "" {
-			lacksRecords = true
-			losses = append(losses, fmt.Sprintf("query %q depends on it, and cannot read all of its records again", r.Name))
+			losses = append(losses, Loss{Text: depends + "cannot read all of its records again"})
 		}
 		if repeats != "" {
-			losses = append(losses, fmt.Sprintf("query %q depends on it, and %s", r.Name, repeats))
+			losses = append(losses, Repetition(depends+repeats))
 		}
 		rerun = append(rerun, r.Name)
 	}
-	return losses, lacksRecords
+	return losses
 }
 
 // sweptKeys returns a warning for each sink that deletes keys for good. It leaves out what it cannot read.

@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"leat/client"
+	"leat/internal/howto"
+)
+
+// AssessmentLines describes what a change of a query keeps, loses and repeats.
+func AssessmentLines(a *client.Assessment) (lines []string) {
+	words := strings.NewReplacer("needs_rebuild", "needs a rebuild")
+	for _, c := range a.Changes {
+		lines = append(lines, fmt.Sprintf("%s: %s: %s", words.Replace(c.State), c.At, c.Effect))
+	}
+	for _, d := range a.Dependents {
+		lines = append(lines, fmt.Sprintf("%s: dependent query %s", words.Replace(d.State), d.Query))
+	}
+	add := func(label string, texts []string) {
+		for _, text := range texts {
+			lines = append(lines, label+": "+howto.Commands(text))
+		}
+	}
+	add("loses", a.Loses)
+	add("repeats", a.Repeats)
+	if len(a.Loses) == 0 {
+		add("a rebuild would lose", a.RebuildLoses)
+	}
+	if a.Refusal != nil {
+		add("would be refused", []string{a.Refusal.Message})
+	}
+	return lines
+}

@@ -1,0 +1,144 @@
+package querycmd
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"leat/client"
+	"leat/cmd/internal/cli"
+	"leat/cmd/internal/input"
+	"leat/cmd/internal/output"
+)
+
+// editFlags has the flags of "leat query edit".
+type editFlags struct {
+	file, node                          string
+	rebuild, replace, allowLoss, dryRun bool
+}
+
+func newQueryEdit(s *cli.Session) *cobra.Command {
+	var f editFlags
+	c := &cobra.Command{
+		Use:   "edit NAME [-f SPEC.json]",
+		Short: "Change the spec of a query, which keeps its state and results",
+		Long: `Change the spec of a query, and keep its state and results. Give the new spec with -f, or omit -f to
+open the current spec in your editor (VISUAL or EDITOR). A change that does not fit the existing
+state is refused.
+
+--replace allows any change, and repeats no row. The new spec reads the old records, and then takes
+over where the old one ends. Views and sinks with a key are corrected; other sinks get only further
+rows. It is refused if it needs records that have expired, unless you add --allow-loss.
+
+--rebuild computes the results again from the start, with a changed or an unchanged spec. It
+allows any change. The old spec keeps running until the new one has caught up. To cancel a rebuild,
+send the old spec without --rebuild.
+
+A rebuild warns if records have expired, or if a sink would get rows twice. With an unchanged spec,
+it then starts only with --allow-loss.
+
+--dry-run changes nothing, and says what the change would keep, lose and repeat. It exits with 4 if
+the change would be refused.`,
+		Example: "  leat query edit delays_by_day\n  leat query edit delays_by_day -f delays_by_day.json --replace",
+		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			switch {
+			case f.node != "" && !f.rebuild:
+				return cli.Usagef("--node needs --rebuild, because an edit keeps the state on its node")
+			case f.rebuild && f.replace:
+				return cli.Usagef("use either --rebuild or --replace")
+			}
+			send := func(spec []byte, err error) error {
+				if err != nil {
+					return err
+				}
+				return f.send(cmd.Context(), s, c.Queries().On(f.node), args[0], spec)
+			}
+			if f.file != "" {
+				return send(input.ReadSpec(s, f.file))
+			}
+			status, err := input.GetCurrent(cmd.Context(), s, c, c.Queries().Get, args[0])
+			if err != nil {
+				return err
+			}
+			return editQuerySpec(cmd.Context(), s, args[0], status.Text, status.Spec, send)
+		}),
+	}
+	c.Flags().StringVarP(&f.file, "file", "f", "", "file with the query spec, - for the standard input")
+	cli.SingleValued(c.Flags(), "file")
+	c.Flags().BoolVar(&f.rebuild, "rebuild", false, "compute the results again, from the start of the sources")
+	c.Flags().BoolVar(&f.replace, "replace", false, "compute the state again, and take over without repeating rows")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only say what the change would keep, lose and repeat")
+	cli.AllowLossFlag(c.Flags(), &f.allowLoss)
+	nodeFlag(c, &f.node, "its present one")
+	return c
+}
+
+// send sends a new spec in the way that the flags ask for, and prints the answer.
+func (f *editFlags) send(ctx context.Context, s *cli.Session, queries client.Queries, name string, spec []byte) error {
+	if f.allowLoss {
+		queries = queries.AllowingLoss()
+	}
+	how, change, outcome := client.ByEdit, queries.Edit, "has the new spec"
+	switch {
+	case f.rebuild:
+		how, change, outcome = client.ByRebuild, queries.Rebuild, "is being rebuilt"
+	case f.replace:
+		how, change, outcome = client.ByReplace, queries.Replace, "is being replaced"
+	}
+	if f.dryRun {
+		a, err := queries.DryRun(ctx, name, how, spec)
+		return printAssessed(s, &a, err)
+	}
+	done, err := change(ctx, name, spec)
+	return printEdit(s, name, outcome, &done, err)
+}
+
+func printAssessed(s *cli.Session, a *client.Assessed, err error) error {
+	err = s.PrintResponse(a.JSON(), err, func(w io.Writer) error {
+		s.Warn(a.Warnings...)
+		lines := cli.AssessmentLines(&a.Assessment)
+		if lines == nil {
+			lines = []string{"no changes"}
+		}
+		return output.Line("%s", strings.Join(lines, "\n"))(w)
+	})
+	if err == nil && a.Refusal != nil {
+		return cli.SilentExit(cli.ExitConflict)
+	}
+	return err
+}
+
+// printEdit prints the answer to a new spec. outcome says what has happened to the query, unless the answer differs.
+func printEdit(s *cli.Session, name, outcome string, done *client.Accepted, err error) error {
+	if done.Rebuilding != nil && !*done.Rebuilding {
+		outcome = "has this spec, and is not being rebuilt"
+	}
+	return s.PrintResponse(done.JSON(), err, func(w io.Writer) error {
+		s.Warn(done.Warnings...)
+		return output.Line("query %s %s", name, outcome)(w)
+	})
+}
+
+// editQuerySpec opens the spec of a query in an editor, and passes the edited text to send. The editor shows
+// authorText, the spec as its author wrote it, or if that is empty, an indented copy of storedJSON. If the user leaves
+// that copy unchanged, storedJSON is sent instead, so that the server does not save the copy as the author's text.
+func editQuerySpec(
+	ctx context.Context, s *cli.Session, name, authorText string, storedJSON []byte, send func([]byte, error) error,
+) error {
+	if text := strings.TrimSpace(authorText); text != "" {
+		return input.EditSpec(ctx, s, name, []byte(text), send)
+	}
+	shown, err := input.IndentSpec(storedJSON)
+	if err != nil {
+		return err
+	}
+	return input.EditSpec(ctx, s, name, shown, func(edited []byte, err error) error {
+		if bytes.Equal(bytes.TrimSpace(edited), shown) {
+			edited = storedJSON
+		}
+		return send(edited, err)
+	})
+}

@@ -1,0 +1,120 @@
+package queries
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/manage"
+	"leat/queries/manage/change"
+	"leat/queries/querytest"
+)
+
+// describeDryRun returns the parts of an assessment in one line.
+func describeDryRun(a change.Assessment) string {
+	var parts []string
+	for _, c := range a.Changes {
+		parts = append(parts, fmt.Sprint(c.At, " ", c.State))
+	}
+	for label, texts := range map[string][]string{"loses": a.Loses, "repeats": a.Repeats, "rebuild": a.RebuildLoses} {
+		for _, text := range texts {
+			parts = append(parts, label+": "+text)
+		}
+	}
+	for _, d := range a.Dependents {
+		parts = append(parts, fmt.Sprint("query ", d.Query, " ", d.State))
+	}
+	slices.Sort(parts)
+	return strings.Join(parts, "; ")
+}
+
+type dryRunCase struct {
+	from, to     string
+	how          change.Method
+	trimmed      bool
+	hasReader    bool
+	want, refuse string
+}
+
+// TestDryRun: a dry run stores nothing, and predicts the error of the change itself.
+func TestDryRun(t *testing.T) {
+	t.Parallel()
+	const (
+		total   = `"source":{"topic":"in"},"aggregate":{"n":"count()"%s},"emit":"changes","max_state_bytes":"1MiB"%s`
+		windows = `"source":{"topic":"in","event_time":"t","max_out_of_orderness":0},"aggregate":{"n":"count()"},"window":`
+		alert   = `"source":{"topic":"in"},"sink":{"topic":"out"},"filter":`
+		expired = `the first records of topic "in" have expired or been deleted`
+		again   = "repeats: its results would get all rows again, after the present ones"
+		seam    = "at the present watermark, its results and sinks without a key would get "
+	)
+	plain, summed := fmt.Sprintf(total, "", ""), fmt.Sprintf(total, `,"s":"sum(t)"`, "")
+	grouped := fmt.Sprintf(total, "", `,"group_by":["k"]`)
+	for name, c := range map[string]dryRunCase{
+		"unchanged": {from: plain, to: plain, how: change.ByReplace},
+		"aggregate": {from: plain, to: summed, how: change.ByEdit, trimmed: true,
+			want: "/aggregate/s kept; rebuild: " + expired},
+		"key": {from: plain, to: grouped, how: change.ByEdit, want: "/group_by needs_rebuild", refuse: "state_incompatible"},
+		"key of expired records": {from: plain, to: grouped, how: change.ByReplace, trimmed: true, refuse: "rows_lost",
+			want: "/group_by needs_rebuild; loses: " + expired + "; rebuild: " + expired},
+		"rebuilt alert": {from: alert + `"t > 0"`, to: alert + `"t > 1"`, how: change.ByRebuild,
+			want: "/filter kept; " + again + "; repeats: its sink appends rows, and would get all of them a second time"},
+		"replaced alert": {from: alert + `"t > 0"`, to: alert + `"t > 1"`, how: change.ByReplace, want: "/filter kept"},
+		"edit with a reader": {from: plain, to: summed, how: change.ByEdit, hasReader: true,
+			want: "/aggregate/s kept; query reader kept"},
+		"rebuild with a reader": {from: plain, to: summed, how: change.ByRebuild, hasReader: true,
+			want: "/aggregate/s kept; query reader needs_rebuild; " + again},
+		"longer window": {from: windows + `{"tumbling":"10s"}`, to: windows + `{"tumbling":"1m"}`, how: change.ByReplace,
+			want: "/window/tumbling needs_rebuild; repeats: " + seam +
+				"the time from 1970-01-01T00:01:00Z to 1970-01-01T00:01:30Z in an old and in a new window"},
+		"shorter window": {from: windows + `{"tumbling":"1m"}`, to: windows + `{"tumbling":"10s"}`, how: change.ByReplace,
+			want: "/window/tumbling needs_rebuild; loses: " + seam +
+				"no window for the time from 1970-01-01T00:01:00Z to 1970-01-01T00:01:30Z"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, c.run)
+		})
+	}
+}
+
+func (c dryRunCase) run(t *testing.T) {
+	b := querytest.Bus(t, []string{`{"t":5000,"k":1}`, `{"t":95000,"k":2}`})
+	m := startManager(t, b, "node", func(c *manage.ManagerConfig) { c.Sinks = b.Sinks() })
+	defer m.stop()
+	m.create(named("q", c.from))
+	if c.hasReader {
+		m.create(named("reader", `"source":{"query":"q"},"select":{"count":"n"}`))
+	}
+	time.Sleep(5 * time.Second)
+	if c.trimmed {
+		if err := b.Trim("in", 0, 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	before, _ := b.Docs(bus.MetaShard, "")
+	next := []byte(named("q", c.to))
+	a, _, err := m.Changes.Assess(t.Context(), c.how, next)
+	if got := describeDryRun(a); err != nil || got != c.want {
+		t.Errorf("got %s, %v\nwant %s", got, err, c.want)
+	}
+	if after, _ := b.Docs(bus.MetaShard, ""); fmt.Sprint(after) != fmt.Sprint(before) {
+		t.Error("the dry run has changed the metadata")
+	}
+	apply := m.Changes.Edit
+	switch c.how {
+	case change.ByReplace:
+		apply = m.Changes.Replace
+	case change.ByRebuild:
+		apply = m.Changes.Rebuild
+	}
+	_, _, _, err = apply(t.Context(), next)
+	if c.refuse == "" && (err != nil || a.Refusal != nil) || c.refuse != "" &&
+		(a.Refusal == nil || *a.Refusal != change.Refusal{Code: c.refuse, Message: fault.As(err).Error()}) {
+		t.Errorf("the dry run has predicted %+v, and the change gets %v; want %q", a.Refusal, err, c.refuse)
+	}
+}
