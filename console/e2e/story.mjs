@@ -178,18 +178,20 @@ check('late rows and dead letters stand beside their reasons', async () => {
   assert.match(await row.innerText(), /JSON/)
 })
 
-check('an edited query goes on, or is rebuilt where its state does not fit', async () => {
+check('an edited query goes on, or is replaced where its state does not fit', async () => {
   await press(page, page.getByRole('link', { name: 'Edit', exact: true }))
   await editor.getByText('"dest != \\"LAX\\""').waitFor()
   const filter = 'dest == "LAX"'
   await write(JSON.stringify({ ...spec, filter }))
+  await page.getByText('Saving keeps the state. /filter applies from now on.').waitFor()
   await press(page, button('Save'))
   await ledger(({ read, used, filtered }) => read === 32_736 && used > filtered)
   await press(page, page.getByRole('link', { name: 'Edit', exact: true }))
   await editor.getByText('"dest == \\"LAX\\""').waitFor()
   await write(JSON.stringify({ ...spec, filter, window: { tumbling: '2h' } }))
+  await page.getByText(/^Saving computes the state again/).waitFor()
   await press(page, button('Save'))
-  await press(page, page.getByRole('dialog').getByRole('button', { name: 'Rebuild' }))
+  await press(page, page.getByRole('dialog').getByRole('button', { name: 'Replace' }))
   await ledger(({ read, filtered }) => read === 32_736 && filtered > 30_000)
 })
 

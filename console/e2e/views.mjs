@@ -109,10 +109,16 @@ check('a rebuild that loses rows needs consent, and the options of the view stay
   await page.keyboard.insertText(` WHERE page = 'a'`)
   await page.locator('.dependents .note.amber', { hasText: 'would have to be rebuilt' }).waitFor()
   await page.getByText('Saving rebuilds only seen.').waitFor()
-  await button('Save').click()
+  const declineFromNow = async () => {
+    await button('Save').click()
+    await button('Apply from now on').waitFor()
+    await button('Cancel').click()
+    await button('Rebuild anyway').waitFor()
+  }
+  await declineFromNow()
   await button('Cancel').click()
   assert.equal((await rowsOf('TABLE seen')).length, 2)
-  await button('Save').click()
+  await declineFromNow()
   await button('Rebuild anyway').click()
   await heading('seen').waitFor()
   await becomes(() => rowsOf('TABLE seen'), [{ page: 'a' }])

@@ -2135,6 +2135,7 @@ export interface components {
             };
             /** @constant */
             ok: true;
+            past_end?: number;
             rows: unknown[];
             skipped?: number;
             stale?: components["schemas"]["Stale"];
@@ -3018,6 +3019,7 @@ export interface operations {
         parameters: {
             query?: {
                 offsets?: string;
+                topic_id?: string;
                 from?: string;
                 encoding?: "b64" | "text";
                 decode?: "0" | "1" | "false" | "true";
@@ -3056,6 +3058,7 @@ export interface operations {
         parameters: {
             query?: {
                 offset?: number;
+                topic_id?: string;
                 from?: string;
                 encoding?: "b64" | "text";
                 decode?: "0" | "1" | "false" | "true";
@@ -4531,6 +4534,24 @@ export interface operations {
                     "application/json": {
                         changes: {
                             action: string;
+                            assessment?: {
+                                changes?: {
+                                    at: string;
+                                    effect: string;
+                                    state: string;
+                                }[];
+                                dependents?: {
+                                    query: string;
+                                    state: string;
+                                }[];
+                                loses?: string[];
+                                rebuild_loses?: string[];
+                                refusal?: {
+                                    error: string;
+                                    message: string;
+                                };
+                                repeats?: string[];
+                            };
                             diff?: string;
                             kind: string;
                             name: string;
@@ -5311,10 +5332,26 @@ export interface operations {
                 };
                 content: {
                     "application/json": {
+                        changes?: {
+                            at: string;
+                            effect: string;
+                            state: string;
+                        }[];
+                        dependents?: {
+                            query: string;
+                            state: string;
+                        }[];
+                        loses?: string[];
                         name: string;
                         /** @constant */
                         ok: true;
+                        rebuild_loses?: string[];
                         rebuilding?: boolean;
+                        refusal?: {
+                            error: string;
+                            message: string;
+                        };
+                        repeats?: string[];
                         warnings: string[];
                     };
                 };
@@ -5326,10 +5363,26 @@ export interface operations {
                 };
                 content: {
                     "application/json": {
+                        changes?: {
+                            at: string;
+                            effect: string;
+                            state: string;
+                        }[];
+                        dependents?: {
+                            query: string;
+                            state: string;
+                        }[];
+                        loses?: string[];
                         name: string;
                         /** @constant */
                         ok: true;
+                        rebuild_loses?: string[];
                         rebuilding?: boolean;
+                        refusal?: {
+                            error: string;
+                            message: string;
+                        };
+                        repeats?: string[];
                         warnings: string[];
                     };
                 };
@@ -5510,6 +5563,7 @@ export interface operations {
                 state?: string;
                 node?: string;
                 allow_loss?: string;
+                dry_run?: string;
             };
             header?: never;
             path: {
@@ -5530,10 +5584,26 @@ export interface operations {
                 };
                 content: {
                     "application/json": {
+                        changes?: {
+                            at: string;
+                            effect: string;
+                            state: string;
+                        }[];
+                        dependents?: {
+                            query: string;
+                            state: string;
+                        }[];
+                        loses?: string[];
                         name: string;
                         /** @constant */
                         ok: true;
+                        rebuild_loses?: string[];
                         rebuilding?: boolean;
+                        refusal?: {
+                            error: string;
+                            message: string;
+                        };
+                        repeats?: string[];
                         warnings: string[];
                     };
                 };
@@ -5545,10 +5615,26 @@ export interface operations {
                 };
                 content: {
                     "application/json": {
+                        changes?: {
+                            at: string;
+                            effect: string;
+                            state: string;
+                        }[];
+                        dependents?: {
+                            query: string;
+                            state: string;
+                        }[];
+                        loses?: string[];
                         name: string;
                         /** @constant */
                         ok: true;
+                        rebuild_loses?: string[];
                         rebuilding?: boolean;
+                        refusal?: {
+                            error: string;
+                            message: string;
+                        };
+                        repeats?: string[];
                         warnings: string[];
                     };
                 };
@@ -5734,6 +5820,7 @@ export interface operations {
                         /** @constant */
                         ok: true;
                         rows: unknown[];
+                        stale?: components["schemas"]["Stale"];
                         truncated: boolean;
                         warnings?: string[];
                         watermark: number | null;
@@ -6653,6 +6740,7 @@ export interface operations {
                 notices?: "header" | "line";
                 await_sources?: "0" | "1" | "false" | "true";
                 allow_loss?: string;
+                from_now?: string;
             };
             header?: never;
             path?: never;

@@ -3,6 +3,7 @@ import { useCallback, useEffect, useLayoutEffect, useMemo, useRef, useState } fr
 import { call, curl, isPassing, Refusal } from '../api/client'
 import { inlineJson, isObject, memberOf, type Json } from '../api/json'
 import { textMember } from '../api/logs'
+import { changeQuery, Effects } from '../editor/assessment'
 import { loadCalls } from '../editor/calls'
 import type { Field, Knowledge } from '../editor/complete'
 import { keepChange, storedChange } from '../editor/draft'
@@ -197,6 +198,7 @@ export function Edit({ name }: { name?: string }) {
             </div>
             {renamed && <p class="note">{`The spec has another name. It starts the query ${other}, and ${name} stays as it is.`}</p>}
             <Findings judged={judged} />
+            {name !== undefined && !renamed && ready && text !== original && <Effects name={name} text={text} />}
           </div>
           <PreviewPanel judged={judged} text={text} />
         </div>
@@ -216,7 +218,7 @@ function nameIn(text: string): string {
   }
 }
 
-/** Only a rebuild has warnings that the editor has not shown yet. */
+/** Only a replacement or a rebuild has warnings that the editor has not shown yet. */
 type Launched = { name: string; warnings?: string[] }
 
 /** Starts or changes the query; undefined where the reader thought better of it. */
@@ -226,14 +228,7 @@ async function launch(text: string, edited: string | undefined, original: string
   const now = writtenSpec(await call('get', '/queries/{query}', { path: { query: edited } }))
   const replaced = 'Somebody has changed the query since you opened it. Your spec takes the place of theirs.'
   if (now !== original && !(await ask(`Replace the spec of ${edited}?`, replaced, 'Replace'))) return undefined
-  const change = (state: string) => call('put', '/queries/{query}', { path: { query: edited }, query: { state }, body: text })
-  try {
-    return { name: (await change('keep')).name }
-  } catch (error) {
-    if (!(error instanceof Refusal) || error.code !== 'state_incompatible') throw error
-  }
-  const what = 'The state of the query does not fit this spec. A rebuild reads all records again with the new spec, while the old one keeps running. When it has caught up, all its rows are added to the results.'
-  return (await ask(`Rebuild ${edited}?`, what, 'Rebuild', false)) ? change('rebuild') : undefined
+  return changeQuery(edited, text)
 }
 
 function Findings({ judged }: { judged: Judgement | undefined }) {

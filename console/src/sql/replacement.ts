@@ -51,8 +51,8 @@ export async function replaceView(name: string, statement: string, known: string
   const before = await loadReplacement(name)
   const changed = 'Somebody has changed the view since you opened it. Your definition takes the place of theirs.'
   if (before !== known && !(await ask(`Replace the definition of ${name}?`, changed, 'Replace'))) return undefined
-  const run = async (allowLoss: boolean): Promise<Saved> => {
-    const query = { timeout_ms: waitMs, ...(allowLoss && { allow_loss: '1' }) }
+  const run = async (options: { allow_loss?: string; from_now?: string }): Promise<Saved> => {
+    const query = { timeout_ms: waitMs, ...options }
     try {
       const { notices = [] } = await call('post', '/sql', { query, body: { sql: statement } })
       return { warnings: notices, rebuilding: false }
@@ -63,11 +63,16 @@ export async function replaceView(name: string, statement: string, known: string
     }
   }
   try {
-    return await run(false)
+    return await run({})
   } catch (error) {
     // A rebuild that has failed has the same SQLSTATE, but allowing a loss does not help it.
     if (!hasState(error, '55000') || !textMember(error.detail, 'hint').includes('allow_loss')) throw error
+    const fromNow = `${sentence(error.message)} It can keep its rows instead, and apply the change to new records.`
+    const canKeep = textMember(error.detail, 'hint').includes('from_now')
+    if (canKeep && (await ask(`Change ${name} from now on?`, fromNow, 'Apply from now on', false))) {
+      return await run({ from_now: '1' })
+    }
     const agreed = await ask(`Change ${name} and lose rows?`, sentence(error.message), 'Rebuild anyway')
-    return agreed ? await run(true) : undefined
+    return agreed ? await run({ allow_loss: '1' }) : undefined
   }
 }

@@ -1,4 +1,4 @@
-import{B as e,G as t,J as n,M as r,S as i,W as a,at as o,q as s,w as c}from"./index-B6lBp9nK.js";import{E as l,_ as u,a as d,f as ee,g as te,h as ne,i as f,l as re,n as ie,o as ae,s as p,t as oe,u as se,v as ce,y as m}from"./dist-D7BrgF0t.js";var le=`
+import{B as e,G as t,J as n,M as r,S as i,W as a,at as o,q as s,w as c}from"./index-iuT--ItG.js";import{E as l,_ as u,a as d,f as ee,g as te,h as ne,i as f,l as re,n as ie,o as ae,s as p,t as oe,u as se,v as ce,y as m}from"./dist-BOyvuf5V.js";var le=`
   SELECT CASE nspname WHEN 'public' THEN '' ELSE nspname || '.' END || relname AS name, c.oid::regclass AS sql,
     nspname AS schema, relname AS relation,
     CASE relkind WHEN 'r' THEN 'table' WHEN 'v' THEN 'view' ELSE 'query' END AS kind
