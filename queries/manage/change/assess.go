@@ -236,8 +236,8 @@ func (p *proposal) tryReplace(ctx context.Context, text []byte) outcome {
 	return outcome{true, append(losses, seams...), p.typeWarnings(ctx, q, p.plan), err}
 }
 
-// seams names the periods that changed windows would skip or cover twice, if the handover were now. Views and sinks with
-// a key have no such periods, because they get all rows of the new version.
+// seams names the periods that changed windows would skip or cover twice, if the handover were now. Views and sinks
+// with a key have no such periods, because they get all rows of the new version.
 func (p *proposal) seams(ctx context.Context, h *catalogue.Handover) (losses sweep.LossList, _ error) {
 	saved, _, err := checkpoint.Load(p.docs, p.query.Shard, p.query.ID)
 	if err != nil || saved.Advanced == nil || !h.SameTime {
