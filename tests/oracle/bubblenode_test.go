@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -233,6 +234,19 @@ func (n *bubbleNode) view(name string) ([]string, error) {
 }
 
 const maxViewRows = 10_000
+
+// watermark returns the lowest watermark of the partitions of a query, or unmoved.
+func (n *bubbleNode) watermark(name string) (int64, error) {
+	s, err := n.manager.Status.Get(n.t.Context(), name)
+	lowest := int64(math.MaxInt64)
+	for _, p := range s.Partitions {
+		if p.Watermark == nil {
+			return unmoved, err
+		}
+		lowest = min(lowest, *p.Watermark)
+	}
+	return lowest, err
+}
 
 // table applies all changes that the current version of a query has written, also those before it took over.
 func (n *bubbleNode) table(name string) ([]string, error) {

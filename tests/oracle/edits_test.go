@@ -302,6 +302,9 @@ func (r *editRun) compare() error {
 		if w := want.Counts; got.in != w.In || got.late != w.Late || got.dead != w.DeadLettered {
 			return fmt.Errorf("counts: want %+v, got %+v", w, got)
 		}
+		if err := r.compareWatermark(); err != nil {
+			return err
+		}
 		results, err := r.node.results(q.Name)
 		if err != nil {
 			return err
@@ -332,6 +335,19 @@ func (r *editRun) compare() error {
 		}
 		return sameSinks(r.node, results, r.sinks...)
 	})
+}
+
+// compareWatermark notices a watermark that has gone back, even if no record happens to fall behind it.
+func (r *editRun) compareWatermark() error {
+	node, ok := r.node.(*bubbleNode)
+	if !ok || !r.query().hasWatermark() {
+		return nil
+	}
+	got, err := node.watermark(r.query().Name)
+	if want := r.history.last.lowest; err == nil && got != want {
+		return fmt.Errorf("the watermark is %d, not %d", got, want)
+	}
+	return err
 }
 
 // sameTable compares the present rows of a query that emits changes. isWhole is false if they lack the earlier windows
