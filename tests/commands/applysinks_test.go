@@ -109,7 +109,9 @@ func TestApplyKeepsPositionOfWebhook(t *testing.T) {
 		r.await(c.request, values...)
 	}
 	d.write("queries/q.json", r.alert("hot", 80, `/c"`))
-	d.want(1, "a second time", "apply", "DIR")
+	d.want(0, "applied", "apply", "DIR")
+	d.want(0, "", "sql", "INSERT INTO heat VALUES (81)")
+	r.await("/c  [", append(values, 81)...)
 	d.write("queries/q.json", `{"name": "hot", "source": {"topic": "heat"}, "filter": "v > 90", "sink": {"topic": "out"}}`)
 	d.want(4, "rebuild query hot", "diff", "DIR")
 }
@@ -131,12 +133,13 @@ func TestApplyFromNow(t *testing.T) {
 		d.want(0, "", "sql", "INSERT INTO heat VALUES (85), (91)")
 		r.await("", 91)
 		d.write(path, strings.Replace(text, "> 90", "> 80", 1))
-		d.want(1, "use --from-now", "apply", "DIR")
+		d.want(4, "rebuild", "diff", "DIR")
 		d.want(4, "applies from now on", "diff", "DIR", "--from-now")
 		d.edit("--from-now")
 		d.want(0, "", "sql", "INSERT INTO heat VALUES (70), (86)")
 		r.await("", 91, 86)
 
+		d.want(0, "", "topic", "delete-before", "heat", "--partition", "0", "--offset", "1")
 		d.write(path, "", "q.sql", view("SELECT max(v) AS v FROM heat"))
 		d.want(1, "Nothing has been changed. To rebuild", "apply", "DIR")
 		d.want(1, "cannot be applied to new records only", "apply", "DIR", "--from-now")

@@ -83,11 +83,11 @@ func (f *folder) start(t *testing.T, nodes int) *sim.Cluster {
 	return c
 }
 
-// changeThreshold checks that the alerts can only be changed from now on.
+// changeThreshold changes the alerts from now on. Without that option, they would be replaced.
 func (f *folder) changeThreshold(c *sim.Cluster) {
 	f.alerts.threshold += 10 - 20*f.r.IntN(2)
-	testenv.Succeeds(c.T, "the new threshold is refused", func() error {
-		if r := sendFiles(c, f.files(), "prune=1"); r.Status != 422 || !strings.Contains(r.String(), "would have to be rebuilt") {
+	testenv.Succeeds(c.T, "the new threshold replaces the query", func() error {
+		if r := sendFiles(c, f.files(), "prune=1&dry_run=1"); r.Status != 200 || !strings.Contains(r.String(), `"rebuild"`) {
 			return fmt.Errorf("%s", r)
 		}
 		return nil

@@ -181,7 +181,7 @@ func TestSinkWithoutKeyHoldsItsWriters(t *testing.T) {
 	n.want(`SELECT count(*) FROM s`, "2")
 	const byKey = `CREATE OR REPLACE MATERIALIZED VIEW events WITH (sink.topic = 'spread', sink.key = 'v') AS SELECT v FROM s`
 	n.want(byKey+`; SELECT count(*) FROM events`, "2")
-	n.wantNamed(Request{SQL: byKey + ` WHERE v > 0`}, "55000", "a second time")
+	n.want(byKey+` WHERE v > 0; INSERT INTO s VALUES (7); SELECT count(*) FROM events`, "3")
 }
 
 func TestForeignDependent(t *testing.T) {

@@ -154,8 +154,12 @@ func (c *cascade) follow(q *catalogue.Query) error {
 		return nil
 	}
 	if q == c.root && c.rootPlan != nil {
-		c.updates = append(c.updates, update{q, q.Entry, c.rootPlan})
-		return c.rebuild(q, v, true)
+		e, err := c.withHandoverIfNeeded(q)
+		if err != nil {
+			return err
+		}
+		c.updates = append(c.updates, update{q, e, c.rootPlan})
+		return c.rebuild(q, q.WithVersion(*e.Rebuild, catalogue.Building), true)
 	}
 	outdated, err := c.catalogue.Outdated(v)
 	if err != nil {
@@ -320,7 +324,7 @@ func (c *cascade) rebuild(q, newVersion *catalogue.Query, dueToChange bool) erro
 		c.obstacles = append(c.obstacles, c.forbiddenQuery(q))
 		return nil
 	}
-	if dueToChange {
+	if dueToChange && newVersion.Handover == nil { // a handover has been checked for losses
 		switch loss := c.losses.Of(q, newVersion, c.change.Topic); {
 		case loss == "":
 		case c.change.AllowLoss:
@@ -395,7 +399,8 @@ func (c *cascade) report(q *catalogue.Query) {
 		c.result.Rebuilt = append(c.result.Rebuilt, q.Name)
 	}
 	c.result.Awaited = append(c.result.Awaited, q.Name)
-	if q.Paused {
+	handsOver := func(u update) bool { return u.query == q && u.plan != nil && u.entry.Rebuild.Handover != nil }
+	if q.Paused && !slices.ContainsFunc(c.updates, handsOver) {
 		c.warn(fmt.Sprintf(`query %q is paused, so its rebuild waits until it is resumed`, q.Name))
 	}
 }

@@ -161,11 +161,16 @@ func (s *Service) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
 // rebuildOf returns the new version of q's unfinished rebuild, or nil if there is none. A rebuild is unfinished until
 // the old version's logs are closed. The result is q.Rebuild before q switches to the new version, and q afterwards.
 func (s *Service) rebuildOf(q *catalogue.Query) *catalogue.Query {
-	parts, err := results.PartsOf(s.docs, q, output.Results)
-	if q.Rebuild == nil && err == nil && parts.Last().Topic != output.Results.Topic(q.ID) {
+	if q.Rebuild == nil && s.isSwitching(q) {
 		return q
 	}
 	return q.Rebuild
+}
+
+// isSwitching reports whether the results of q have yet to continue with those of its current version.
+func (s *Service) isSwitching(q *catalogue.Query) bool {
+	parts, err := results.PartsOf(s.docs, q, output.Results)
+	return err == nil && parts.Last().Topic != output.Results.Topic(q.ID)
 }
 
 // withoutRebuild returns the catalogue entry of q with any rebuild in progress cancelled. It adds the cleanup of the

@@ -56,7 +56,7 @@ func (s *Service) Replace(
 			e := s.withoutRebuild(t, q)
 			e.Text, notes = originalText(body), spec.Warnings{rebuildCancelled}
 			return false, catalogue.Put(t, e)
-		case building == q:
+		case s.isSwitching(q):
 			return true, errNotReplaceable(q, "its last rebuild is still switching to the new version: try again when "+
 				howto.ShowQuery.For(q.Name)+" no longer shows a rebuild")
 		case building != nil && building.Handover != nil && isNext(building) && !s.statuses.HasFailed(building):
@@ -210,4 +210,24 @@ func (s *Service) describeRequest(ctx context.Context, q *catalogue.Query, h *ca
 	if q.Paused {
 		h.PausedAt = new(q.Resumes)
 	}
+}
+
+// withHandoverIfNeeded returns the entry of q, whose spec the change replaces. The new version gets a handover if a
+// plain rebuild would be refused because it repeats rows in a sink, and a handover loses nothing.
+func (c *cascade) withHandoverIfNeeded(q *catalogue.Query) (catalogue.Entry, error) {
+	if c.change.AllowLoss || !c.losses.Repeats(q, q.Rebuild) || c.isSwitching(q) {
+		return q.Entry, nil
+	}
+	v := *q.Entry.Rebuild
+	err := c.require(c.ctx, feature.Edits)
+	if fault.CodeOf(err) == "not_ready" {
+		return q.Entry, nil
+	}
+	if err == nil {
+		_, err = c.addHandover(c.ctx, q, &v, c.rootPlan)
+	}
+	if fault.KindOf(err) == fault.Conflict || isRefusal(err) {
+		return q.Entry, nil
+	}
+	return withHandover(q, v.Handover), err
 }

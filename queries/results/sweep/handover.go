@@ -45,6 +45,12 @@ func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses LossL
 	return append(losses, l.ofReaders(q)...)
 }
 
+// Repeats reports whether a sink would get rows a second time if next replaced q without a handover.
+func (l Losses) Repeats(q, next *catalogue.Query) bool {
+	_, repeats := l.of(q, next, "", nil)
+	return repeats != ""
+}
+
 // unreadOf says that records of a topic are gone which a version has yet to read, or returns "".
 func (l Losses) unreadOf(name string, read checkpoint.SourceProgress) string {
 	if topic, _ := l.Topics.Topic(name); topic.ID != read.TopicID {
