@@ -42,6 +42,9 @@ type Predecessor struct {
 	ID string
 	// OwnStart has the topics in which the job begins where its plan says, and not where the predecessor began.
 	OwnStart []string
+	// Backfills has the topics that continue an input of the predecessor from an offset on, because they are the results
+	// of a query that has itself been replaced. The predecessor has read the old results to their end.
+	Backfills map[string]log.Offset
 	// SameTime means that both plans wait for the watermark of the same event times.
 	SameTime bool
 	// IsHalting reports whether the predecessor has been asked to halt.
@@ -206,7 +209,9 @@ func (h *handover) begin(old *checkpoint.Checkpoint, pass Pass) error {
 func (h *handover) goalOf(r *input.Reader, old *checkpoint.Checkpoint) (read, emitted log.Offset, err error) {
 	own := &h.store.Saved
 	was := counterpart(old, own, r.Input)
-	switch {
+	switch end, continues := h.from.Backfills[r.Topic]; {
+	case continues:
+		return max(r.Next, end), max(r.Next, end), nil
 	case was == nil && len(old.Sources) > 0 && !h.retired: // a new input
 		_, err = r.Refresh(h.flow.topics)
 		return max(r.Next, r.End), max(r.Next, r.End), err

@@ -102,8 +102,10 @@ const (
 	keepsGroups  = `,"emit":"changes","max_state_bytes":"1MiB"`
 )
 
-// replaceUnderLoad runs the queries "q" and "witness" over the same records, and replaces "q".
-func replaceUnderLoad(t *testing.T, seed uint64, specOf func(name, sink string, version int) string) *managed {
+// replaceUnderLoad runs the queries "q" and "witness" over the same records, and replaces "q". Both have readers.
+func replaceUnderLoad(
+	t *testing.T, seed uint64, specOf func(name, sink string, version int) string, readers ...func(writer string) string,
+) *managed {
 	random, faults := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2))
 	b := querytest.Bus(t, []string{`{"id":2,"t":0,"k":0}`}, nil)
 	sinks, starts, id := b.Sinks(), 0, 2
@@ -123,6 +125,14 @@ func replaceUnderLoad(t *testing.T, seed uint64, specOf func(name, sink string, 
 	}
 	m.create(specOf("q", "out", 0))
 	m.create(specOf("witness", "witnessed", 0))
+	for _, readerOf := range readers {
+		m.create(readerOf("q"))
+		m.create(readerOf("witness"))
+	}
+	isSettled := func() bool {
+		unsettled, err := m.Changes.Unsettled()
+		return err == nil && len(unsettled) == 0 && m.status("q").Rebuild == nil
+	}
 	for version := 1; ; version++ {
 		for range 20 {
 			produce()
@@ -139,7 +149,7 @@ func replaceUnderLoad(t *testing.T, seed uint64, specOf func(name, sink string, 
 				return []fakebus.Outcome{fakebus.LostUnknown, fakebus.AppliedUnknown, fakebus.Refused, fakebus.Pass}[min(3, faults.IntN(20))]
 			})
 		}
-		for steps := 0; m.status("q").Rebuild != nil; steps++ {
+		for steps := 0; !isSettled(); steps++ {
 			produce()
 			if seed > 1 && random.IntN(4) == 0 {
 				m.stop()
@@ -183,6 +193,32 @@ func withoutVersions(t *testing.T, rows []string, versions int) (list []string) 
 	}
 	slices.Sort(list)
 	return list
+}
+
+// TestReplaceWritersUnderLoad: the sinks of the queries that depend on a replaced one get each row once too.
+func TestReplaceWritersUnderLoad(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(4) {
+		synctest.Test(t, func(t *testing.T) {
+			m := replaceUnderLoad(t, seed, func(name, _ string, version int) string {
+				return named(name, fmt.Sprintf(`"source":{"topic":"in","event_time":"t","max_out_of_orderness":5},`+
+					`"select":{"id":"id","k":"k","version":"%d"}`, version))
+			}, func(writer string) string {
+				return named(writer+"-sums", `"source":{"query":"`+writer+`"},"group_by":["k"],"window":{"tumbling":10},`+
+					`"aggregate":{"n":"sum(id)"},"sink":{"topic":"`+writer+`.sums"}`)
+			}, func(writer string) string {
+				return named(writer+"-high", `"source":{"query":"`+writer+`-sums"},"filter":"n > 9","sink":{"topic":"`+writer+`.high"}`)
+			})
+			defer m.stop()
+			for _, sink := range []string{".sums", ".high"} {
+				got, want := valuesIn(t, m.bus, "q"+sink), valuesIn(t, m.bus, "witness"+sink)
+				querytest.WantRows(t, sink, slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))...)
+			}
+			if s := m.status("q-high"); s.ResultsFrom == 0 || s.Rebuild != nil {
+				t.Errorf("%+v", s)
+			}
+		})
+	}
 }
 
 // TestReplaceTotalsUnderLoad: the view and a sink with a key end with the totals of all records.
@@ -430,6 +466,9 @@ func TestReplaceWithReaders(t *testing.T) {
 
 		m.create(named("copy", `"source":{"query":"q"},"sink":{"topic":"copied"}`))
 		time.Sleep(time.Second)
+		if err := m.Changes.Pause(t.Context(), "copy"); err != nil {
+			t.Fatal(err)
+		}
 		m.wantNoReplace(alertSpec("v > 1", ""), "rows_lost", `query "copy" depends on it, and its sink appends rows`)
 		m.wantNoReplace(named("total", `"source":{"topic":"in","until":"end"}`), "not_replaceable", "ends with its input")
 	})

@@ -113,7 +113,12 @@ func TestKafkaSinkDefinitions(t *testing.T) {
 			t.Errorf("the topic has %d records, want 3", len(records))
 		}
 		renamed = definitionFile{"queries/second.json", strings.NewReplacer("first", "second", "(id)", "(id) + 1").Replace(spec)}
-		expectAnswer(t, sendFiles(p.Cluster, append(topics, renamed), "dry_run=1"), 422, "a second time")
+		applyFiles(p.Cluster, append(topics, renamed), "")
+		p.produce(idRows(3, 4)...)
+		p.awaitWritten("second", 4)
+		if records := p.committed("out"); len(records) != 4 {
+			t.Errorf("after the query was replaced, the topic has %d records, want 4", len(records))
+		}
 	})
 }
 

@@ -43,7 +43,7 @@ func (rb *rebuilder) advanceHandover(ctx context.Context, q *catalogue.Query) er
 	}
 	pass := next.LastPass()
 	switch {
-	case next.HasEnded(): // it has failed
+	case next.HasEnded() || !rb.readersCanFinish(q): // the handover cannot be completed now
 		return rb.setHalt(ctx, q, false)
 	case pass == nil:
 		return nil
@@ -54,6 +54,9 @@ func (rb *rebuilder) advanceHandover(ctx context.Context, q *catalogue.Query) er
 	}
 	saved, version, err := checkpoint.Load(rb.docs, q.Shard, q.ID)
 	if err != nil || version != pass.Version || saved.Draining && !q.Rebuild.Handover.AllowLoss {
+		return err
+	}
+	if done, err := rb.readersHaveFinished(ctx, q); err != nil || !done {
 		return err
 	}
 	return rb.replace(ctx, q)

@@ -199,6 +199,9 @@ func (rb *rebuilder) followWriters(ctx context.Context, q *catalogue.Query) (sta
 	if writer, err := rb.catalogue.Outdated(newest(q)); writer == "" && newest(q).Truncated == nil {
 		return false, err
 	}
+	if rb.awaitsTakeoverOfWriter(q) {
+		return true, nil
+	}
 	return true, rb.startRebuild(ctx, q)
 }
 
@@ -213,6 +216,9 @@ func (rb *rebuilder) startRebuild(ctx context.Context, q *catalogue.Query) error
 		v := newest(now)
 		next := successor(v, ids.Next())
 		if err := rb.compiler.refreshDependencies(ctx, v, next); err != nil {
+			return true, err
+		}
+		if next.Handover, err = rb.handoverOfReader(ctx, now); err != nil {
 			return true, err
 		}
 		e := now.Entry

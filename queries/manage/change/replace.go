@@ -123,6 +123,9 @@ func (s *Service) planHandover(
 	v := built.Version
 	h = handoverBetween(q, built, old, next)
 	s.describeRequest(ctx, q, h)
+	if h.Readers, err = s.handsOverReaders(ctx, q, built); err != nil {
+		return nil, nil, err
+	}
 	v.Handover = h
 	losses = s.losses.OfHandover(q, q.WithVersion(v, catalogue.Building), next)
 	if saved, _, err := checkpoint.Load(s.docs, q.Shard, q.ID); err != nil {
@@ -171,28 +174,36 @@ func errNotReplaceable(q *catalogue.Query, why string) error {
 // handoverBetween returns the parts of a handover that follow from the two versions and their plans.
 func handoverBetween(q, built *catalogue.Query, old, next *plan.Plan) *catalogue.Handover {
 	h := &catalogue.Handover{}
-	shared, sameTimes := false, true
 	for _, source := range built.Parsed.Topics() {
-		before := slices.DeleteFunc(slices.Clone(q.Parsed.Topics()), func(s *spec.Source) bool {
-			return s.Topic != source.Topic
-		})
-		if len(before) == 0 {
-			continue
+		hasOtherStart := func(s *spec.Source) bool {
+			return s.Topic == source.Topic && !reflect.DeepEqual(s.Start, source.Start)
 		}
-		if source.Start.Kind != spec.StartLatest && !reflect.DeepEqual(source.Start, before[0].Start) {
+		if source.Start.Kind != spec.StartLatest && slices.ContainsFunc(q.Parsed.Topics(), hasOtherStart) {
 			h.OwnStart = append(h.OwnStart, source.Topic)
 		}
-		hasTime := func(s *spec.Source) bool {
-			// Each parsed spec has its own time.Location, so the zones are compared by name.
-			return eventTimeOf(s) == eventTimeOf(source) && s.Instants.Unit == source.Instants.Unit &&
-				s.Instants.Zone.String() == source.Instants.Zone.String()
-		}
-		shared, sameTimes = true, sameTimes && slices.ContainsFunc(before, hasTime)
 	}
 	oldWaits, _ := old.Waits()
 	nextWaits, _ := next.Waits()
-	h.SameTime = shared && sameTimes && oldWaits && nextWaits
+	h.SameTime = oldWaits && nextWaits && haveSameEventTimes(q, built)
 	return h
+}
+
+// haveSameEventTimes reports whether two versions share a topic, and take the same event times from each shared one.
+func haveSameEventTimes(q, built *catalogue.Query) (shared bool) {
+	for _, source := range built.Parsed.Topics() {
+		hasTopic := func(s *spec.Source) bool { return s.Topic == source.Topic }
+		hasTime := func(s *spec.Source) bool {
+			// Each parsed spec has its own time.Location, so the zones are compared by name.
+			return hasTopic(s) && eventTimeOf(s) == eventTimeOf(source) && s.Instants.Unit == source.Instants.Unit &&
+				s.Instants.Zone.String() == source.Instants.Zone.String()
+		}
+		if slices.ContainsFunc(q.Parsed.Topics(), hasTime) {
+			shared = true
+		} else if slices.ContainsFunc(q.Parsed.Topics(), hasTopic) {
+			return false
+		}
+	}
+	return shared
 }
 
 func eventTimeOf(s *spec.Source) string {
@@ -226,7 +237,8 @@ func (c *cascade) withHandoverIfNeeded(q *catalogue.Query) (catalogue.Entry, err
 	if err == nil {
 		_, err = c.addHandover(c.ctx, q, &v, c.rootPlan)
 	}
-	if fault.KindOf(err) == fault.Conflict || isRefusal(err) {
+	// The cascade predicts plain rebuilds for the dependents.
+	if fault.KindOf(err) == fault.Conflict || isRefusal(err) || err == nil && v.Handover.Readers {
 		return q.Entry, nil
 	}
 	return withHandover(q, v.Handover), err

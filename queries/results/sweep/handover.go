@@ -15,8 +15,8 @@ import (
 )
 
 // OfHandover says what is lost or repeated if next, whose plan is p, takes over from the current version of q. Records
-// that no longer exist count only if a view, the state or another query needs them. The queries that read q are rebuilt
-// without a handover. The token of the caller may not cover these, so their topics are not named.
+// that no longer exist count only if a view, the state or another query needs them. The token of the caller may
+// not cover the queries that read q, so their topics are not named.
 func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses LossList) {
 	saved, _, err := checkpoint.Load(l.Docs, q.Shard, q.ID)
 	if err != nil {
@@ -42,7 +42,7 @@ func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses LossL
 			losses = losses.with(Loss{Text: loss})
 		}
 	}
-	return append(losses, l.ofReaders(q)...)
+	return append(losses, l.ofReaders(q, !next.Handover.Readers)...)
 }
 
 // Repeats reports whether a sink would get rows a second time if next replaced q without a handover.

@@ -62,11 +62,12 @@ func Warning(query, loss string) string {
 // may not cover these, so their topics are not named.
 func (l Losses) WithReaders(q, next *catalogue.Query) LossList {
 	records, repeats := l.of(q, next, "", nil)
-	return append(LossList{}.with(Loss{Text: records}).with(Repetition(repeats)), l.ofReaders(q)...)
+	return append(LossList{}.with(Loss{Text: records}).with(Repetition(repeats)), l.ofReaders(q, true)...)
 }
 
-// ofReaders is the part of WithReaders that concerns the queries that read q.
-func (l Losses) ofReaders(q *catalogue.Query) (losses LossList) {
+// ofReaders is the part of WithReaders that concerns the queries that read q. mayRepeat is false if they get
+// handovers.
+func (l Losses) ofReaders(q *catalogue.Query, mayRepeat bool) (losses LossList) {
 	rerun := []string{q.Name}
 	readers, _ := l.Catalogue.Dependents(q.Name)
 	for _, r := range readers {
@@ -75,7 +76,7 @@ func (l Losses) ofReaders(q *catalogue.Query) (losses LossList) {
 		if records != "" {
 			losses = append(losses, Loss{Text: depends + "cannot read all of its records again"})
 		}
-		if repeats != "" {
+		if repeats != "" && mayRepeat {
 			losses = append(losses, Repetition(depends+repeats))
 		}
 		rerun = append(rerun, r.Name)

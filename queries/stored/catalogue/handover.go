@@ -16,6 +16,9 @@ type Handover struct {
 	// OwnStart and SameTime are passed on in engine.Predecessor.
 	OwnStart []string `json:"own_start,omitempty"`
 	SameTime bool     `json:"same_time,omitempty"`
+	// Readers means that the queries which read the predecessor get handovers too. They have to read all of its results
+	// before it is replaced.
+	Readers bool `json:"readers,omitempty"`
 	// Halt means that the predecessor has to read no more records.
 	Halt bool `json:"halt,omitempty"`
 	// AllowLoss lets the version take over from a predecessor that has stopped in the middle of its output.

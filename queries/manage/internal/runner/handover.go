@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/log"
 	"leat/queries/engine"
+	"leat/queries/output"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
 	"leat/queries/stored/storedfailure"
@@ -126,14 +128,39 @@ func (u *Runner) describePredecessor(v *catalogue.Query, h *handover) (*engine.P
 	if at < 1 {
 		return nil, nil, fault.New(fault.Unavailable, "not_ready", "query %q has just been changed", v.Name)
 	}
+	backfills, err := u.backfillsOfWriters(versions[at-1], v)
 	return &engine.Predecessor{
-		ID: versions[at-1].ID, OwnStart: v.Handover.OwnStart, SameTime: v.Handover.SameTime,
+		ID: versions[at-1].ID, OwnStart: v.Handover.OwnStart, SameTime: v.Handover.SameTime, Backfills: backfills,
 		IsHalting: h.predecessorHalts.Load,
 		Reached: func(p engine.Pass) {
 			h.lastPass.Store(&p)
 			u.signalHandover()
 		},
-	}, versions[at-1], nil
+	}, versions[at-1], err
+}
+
+// backfillsOfWriters returns engine.Predecessor.Backfills for a version v that takes over from old.
+func (u *Runner) backfillsOfWriters(old, v *catalogue.Query) (map[string]log.Offset, error) {
+	ends := map[string]log.Offset{}
+	for i := range v.Reads {
+		w := &v.Reads[i]
+		if before, _ := old.Reads.Writer(w.Name, old.Name); before == nil || before.ID == w.ID {
+			continue
+		}
+		q, err := u.catalogue.Find(w.Name)
+		if err != nil {
+			return nil, err
+		}
+		saved, _, err := checkpoint.Load(u.docs, q.Shard, w.ID)
+		if err != nil {
+			return nil, err
+		}
+		if saved.TookOver == nil {
+			return nil, errOutdated(w.Name)
+		}
+		ends[w.Topic()] = saved.TookOver[output.Results]
+	}
+	return ends, nil
 }
 
 // awaitTakeover waits until the version of r has taken over, if it has to. Rows that the sinks of earlier versions

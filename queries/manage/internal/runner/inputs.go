@@ -150,6 +150,7 @@ func (u *Runner) ignoreIfOutdated(r *Run, err error) error {
 		return err
 	}
 	r.monitor.JobEnded()
+	r.handover.halted.Store(true)
 	<-r.Context().Done() // the sinks keep running until a rebuild replaces this version
 	return context.Cause(r.Context())
 }
