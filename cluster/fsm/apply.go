@@ -239,7 +239,7 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 	case proposal.KindOpen:
 		ids := proposal.DecodeOpen(r)
 		if r.Err == nil {
-			code, err = proposal.OK, a.open(ids)
+			code, err = proposal.OK, a.open(index, ids)
 		}
 	case proposal.KindDrop:
 		topic := r.Uint()

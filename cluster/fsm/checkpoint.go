@@ -101,7 +101,7 @@ func (c *checkpointer) syncPartitions(now *cut) error {
 		syncs.Go(func() error {
 			point, err := p.Sync()
 			if err != nil {
-				if p, closed := c.store.Partition(id); p == nil && closed == nil {
+				if current, closed := c.store.Partition(id); current != p && closed == nil {
 					return nil // dropped after the cut
 				}
 				return fmt.Errorf("sync partition %v: %w", id, err)
@@ -153,6 +153,9 @@ func (c *checkpointer) removeObsolete(now *cut) error {
 			return err
 		}
 	}
+	if err := c.dir.removeFormer(now.index); err != nil {
+		return err
+	}
 	for _, id := range now.dropped {
 		if err := c.removePartition(id); err != nil {
 			return err
@@ -163,8 +166,10 @@ func (c *checkpointer) removeObsolete(now *cut) error {
 			continue
 		}
 		// Records that were trimmed after the cut are still needed if entries are applied again.
-		if _, err := p.DropTrimmed(now.first[id]); err != nil && s.HasPartition(id) {
-			return err
+		if _, err := p.DropTrimmed(now.first[id]); err != nil {
+			if current, _ := s.Partition(id); current == p {
+				return err
+			}
 		}
 	}
 	now.stateLog.Trim(now.image.next)
@@ -172,9 +177,7 @@ func (c *checkpointer) removeObsolete(now *cut) error {
 	return err
 }
 
-// removePartition removes the files of a dropped partition, unless the partition has been opened again. This happens
-// after a crash during an Update that opened a new partition: the next start treats its files as those of a dropped
-// partition until raft applies the entry again.
+// removePartition removes the files of a dropped partition, unless the partition has been opened again since the cut.
 func (c *checkpointer) removePartition(id state.PartitionID) error {
 	c.dir.mu.Lock()
 	defer c.dir.mu.Unlock()

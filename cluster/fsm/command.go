@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -236,34 +237,33 @@ func (a *applier) deleteTopic(have *state.Topic) (proposal.Code, []byte) {
 }
 
 // open opens the partitions that are not open yet.
-func (a *applier) open(ids []state.PartitionID) error {
+func (a *applier) open(index uint64, ids []state.PartitionID) error {
 	for _, id := range ids {
 		if a.store.state.Partition(id) != nil {
 			continue
 		}
-		if err := a.openNew(id); err != nil {
+		if err := a.openNew(index, id); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// openNew opens a partition that is new to the state. Topic IDs are never reused. So if the directory exists, its
-// contents are from an earlier attempt to apply this entry, which a crash interrupted.
-func (a *applier) openNew(id state.PartitionID) error {
+// openNew opens a partition that is new to the state. It is empty on every replica, see reopened.go.
+func (a *applier) openNew(index uint64, id state.PartitionID) error {
 	if !a.held {
 		a.dir.mu.Lock()
 		defer a.dir.mu.Unlock()
+	}
+	if err := a.setAside(index, id); err != nil {
+		return fmt.Errorf("set the old files of partition %v aside: %w", id, err)
 	}
 	p, err := a.dir.openPartition(id, &log.SyncPoint{})
 	if err != nil {
 		return fault.New(fault.Corrupt, "corrupt", "open a new partition: %w", err)
 	}
 	a.do(state.Open{ID: id})
-	a.publish(func() {
-		a.store.logs[id] = p
-		a.store.noteReplay(id, p)
-	})
+	a.publish(func() { a.store.logs[id] = p })
 	return nil
 }
 
@@ -285,6 +285,7 @@ func (a *applier) remove(id state.PartitionID) {
 	a.dropFrame(id)
 	a.publish(func() {
 		delete(a.store.logs, id)
+		delete(a.store.replayed, id)
 		delete(a.store.history.txns, id)
 		delete(a.store.history.trimmed, id)
 		a.store.dropped = append(a.store.dropped, id)

@@ -20,11 +20,12 @@ const restoringName = "recovering"
 
 // directory is the directory with the files of a shard:
 //
-//	p/TOPIC-PARTITION/  the records of a partition
-//	state/              the state log
-//	image-INDEX         the state at a raft index
-//	checkpoint          the name of the image, and how far the other files are durable
-//	retired/NUMBER/     a partition from before the last restore that a backup still reads
+//	p/TOPIC-PARTITION/        the records of a partition
+//	p/TOPIC-PARTITION.INDEX/  its files from before the raft entry that has opened it again
+//	state/                    the state log
+//	image-INDEX               the state at a raft index
+//	checkpoint                the name of the image, and how far the other files are durable
+//	retired/NUMBER/           a partition from before the last restore that a backup still reads
 type directory struct {
 	shard uint64
 	path  string
@@ -35,7 +36,8 @@ type directory struct {
 	exclusively  func(replace func() error) error // see log.Options
 	unpacker     *log.Unpacker                    // likewise
 
-	mu sync.Mutex // held to open a new partition, and to remove one
+	mu     sync.Mutex        // held to open a new partition, and to remove one
+	former []formerPartition // the files that are set aside; guarded by mu while the Machine is open
 
 	retirements int // the last number in retired/, 0 = it is empty; guarded by checkpointer.mu
 }
@@ -172,6 +174,7 @@ func (d *directory) clear() error {
 			return err
 		}
 	}
+	d.former = nil
 	if err := log.Remove(d.fs, d.stateLog()); err != nil {
 		return err
 	}

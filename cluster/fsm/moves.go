@@ -19,7 +19,7 @@ func (a mover) command(index uint64, kind proposal.Kind, r *wire.Reader) (code p
 	case proposal.KindOpenImport:
 		first := proposal.DecodeOpenImport(r)
 		if r.Err == nil {
-			code, err = proposal.OK, a.openImport(first)
+			code, err = proposal.OK, a.openImport(index, first)
 		}
 	case proposal.KindImport:
 		c := proposal.DecodeImport(r)
@@ -78,10 +78,10 @@ func (s *Store) writable(id state.PartitionID) proposal.Code {
 
 // openImport opens partitions for records of another shard, and sets their first offsets. If a partition has no record
 // from there on, the next one gets this offset.
-func (a mover) openImport(first []state.Trim) error {
+func (a mover) openImport(index uint64, first []state.Trim) error {
 	for _, t := range first {
 		if a.store.logs[t.ID] == nil {
-			if err := a.openNew(t.ID); err != nil {
+			if err := a.openNew(index, t.ID); err != nil {
 				return err
 			}
 			a.setMoveState([]state.PartitionID{t.ID}, state.Importing)

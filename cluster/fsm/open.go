@@ -58,7 +58,7 @@ func (m *Machine) open() error {
 	m.store.account()
 	m.store.findReplays()
 	m.store.history = newHistory(m.store.state.LogTimeMs())
-	if err := m.findOrphans(); err != nil {
+	if err := m.findOrphans(c); err != nil {
 		return err
 	}
 	if sameBoot {
@@ -78,6 +78,9 @@ func (m *Machine) openFiles(c *checkpoint, latest bool) error {
 	m.store.state = s
 	m.store.account()
 	if err := m.openStateLog(c, latest); err != nil {
+		return err
+	}
+	if err := m.dir.findFormer(m.store.Applied()); err != nil {
 		return err
 	}
 	return m.openPartitions(c)
@@ -139,6 +142,11 @@ func (m *Machine) openPartitions(c *checkpoint) error {
 	for _, p := range c.partitions {
 		synced[p.id] = p.point
 	}
+	for _, f := range m.dir.former {
+		if f.index > c.index {
+			delete(synced, f.id) // the point is in the files that were set aside
+		}
+	}
 	for _, id := range m.store.state.Partitions() {
 		point := synced[id]
 		p, err := m.dir.openPartition(id, &point)
@@ -171,10 +179,13 @@ func (m *Machine) torn() bool {
 
 // findOrphans finds files of partitions that are not in the state: partitions that were dropped, or opened by an Update
 // that a crash interrupted. The next checkpoint removes these files.
-func (m *Machine) findOrphans() error {
+func (m *Machine) findOrphans(c *checkpoint) error {
 	stored, err := m.dir.stored()
 	if err != nil {
 		return err
+	}
+	for _, p := range c.partitions { // setAside also has to know those without files
+		stored = append(stored, p.id)
 	}
 	for _, id := range stored {
 		if m.store.state.Partition(id) == nil {

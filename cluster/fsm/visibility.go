@@ -46,15 +46,11 @@ func (s *Store) WaitStable(id state.PartitionID, p *log.Partition, after log.Off
 // findReplays finds the partitions that have records of entries after the applied one.
 func (s *Store) findReplays() {
 	s.replayed = make(map[state.PartitionID]log.Offset)
+	applied := log.RaftIndex(s.Applied())
 	for id, p := range s.logs {
-		s.noteReplay(id, p)
-	}
-}
-
-// noteReplay adds a log that has just been opened to s.replayed, if it is ahead of the state.
-func (s *Store) noteReplay(id state.PartitionID, p *log.Partition) {
-	if applied := log.RaftIndex(s.Applied()); p.LastRaftIndex() > applied {
-		s.replayed[id] = p.OffsetAfterRaftIndex(applied)
+		if p.LastRaftIndex() > applied {
+			s.replayed[id] = p.OffsetAfterRaftIndex(applied)
+		}
 	}
 }
 
