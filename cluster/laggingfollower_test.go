@@ -2,9 +2,12 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
+	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/testenv"
 	"leat/log/bus"
@@ -113,6 +116,51 @@ func TestWritesAtLaggingFollower(t *testing.T) {
 				t.Error("the write has succeeded without its effect")
 			}
 		})
+	}
+}
+
+// missMove moves the partition of a topic "t", in which the group "g" has committed offset 7. It returns a node that
+// has removed the partition from the old shard, but whose topic table lags, as after the node was cut off.
+func missMove(t *testing.T) (lagging *running, outdated *state.Topic) {
+	t.Helper()
+	g := startGroup(t, 3, func(c *Config) { c.DataShards, c.Members[0].Priority, c.intercept = 2, 2, brakes() })
+	testenv.Eventually(t, "the first node leads all shards", func() bool {
+		return !slices.ContainsFunc(g.nodes[0].shards.All(), func(s *shards.Shard) bool { return !s.Leads() })
+	})
+	g.createTopic("t", 1)
+	ctx, leader := within(t, testenv.Patience), g.nodes[0]
+	lagging = g.nodes[1]
+	must(t, lagging.Barrier(ctx, bus.MetaShard))
+	outdated = lagging.shards.Topic("t")
+	id, from, to := state.PartitionID{Topic: outdated.ID}, outdated.Shards[0], uint64(firstDataShard)
+	if to == from {
+		to++
+	}
+	call := func(shard uint64, command []byte) {
+		_, err := leader.Topics.forwarding.Call(ctx, leader.shards.Get(shard), len(command), func(dst []byte) []byte {
+			return append(dst, command...)
+		})
+		must(t, err)
+	}
+	release := lagging.hold(t, bus.MetaShard)
+	call(to, proposal.EncodeOpen(nil, id.Topic, []int32{0}))
+	call(to, proposal.EncodeCommit(nil, state.GroupID{PartitionID: id, Group: "g"}, 7))
+	call(bus.MetaShard, (&proposal.Reassign{From: from, To: to, Partitions: []state.PartitionID{id}}).Encode(nil))
+	call(from, proposal.EncodeRemovePartitions(nil, []state.PartitionID{id}))
+	must(t, lagging.shards.ConfirmShard(ctx, from))
+	time.AfterFunc(200*time.Millisecond, release)
+	return lagging, outdated
+}
+
+// TestMissedMoveOpensNothing: a node that has missed a move does not open the partition again in its old shard.
+func TestMissedMoveOpensNothing(t *testing.T) { virtual(t, testMissedMoveOpensNothing) }
+func testMissedMoveOpensNothing(t *testing.T) {
+	r, topic := missMove(t)
+	ctx := within(t, testenv.Patience)
+	must(t, r.Topics.openPartitions(ctx, topic))
+	must(t, r.Barrier(ctx, topic.Shards[0]))
+	if open := r.shards.Store(topic.Shards[0]).Partitions(); len(open) > 0 {
+		t.Errorf("the old shard has the partitions %v", open)
 	}
 }
 

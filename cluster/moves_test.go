@@ -206,6 +206,40 @@ func testMovedPartitions(t *testing.T) {
 	open.commitsWhole(t, k.g.nodes[0])
 }
 
+// TestOutdatedTopicOpensNothing: a caller that has looked up a topic before its partitions left a shard does not open
+// them there again.
+func TestOutdatedTopicOpensNothing(t *testing.T) { virtual(t, testOutdatedTopicOpensNothing) }
+func testOutdatedTopicOpensNothing(t *testing.T) {
+	alone := start(t, Config{Dir: t.TempDir()})
+	_, err := alone.CreateTopic(within(t, testenv.Patience), "moving", movingPartitions)
+	must(t, err)
+	file := alone.backUp(t)
+	must(t, alone.stop())
+	g := startGroup(t, 3, func(c *Config) { c.Restore = file })
+	r := g.nodes[0]
+	outdated := *r.shards.Topic("moving")
+	g.addShards(3)
+	old := r.shards.Store(firstDataShard)
+	testenv.Eventually(t, "the old shard has removed them", func() bool { return len(old.Partitions()) == 2 })
+	openAll := func() {
+		t.Helper()
+		ctx, want := within(t, testenv.Patience), old.Partitions()
+		for count := range movingPartitions { // only the last partition is read
+			some := outdated
+			some.Shards = outdated.Shards[:count+1]
+			must(t, r.Forwarding().Topics.openPartitions(ctx, &some))
+		}
+		must(t, r.Barrier(ctx, firstDataShard))
+		if got := old.Partitions(); !reflect.DeepEqual(got, want) {
+			t.Fatalf("the old shard has the partitions %v, want %v", got, want)
+		}
+	}
+	openAll()
+	must(t, r.Forwarding().Topics.DeleteTopic(within(t, testenv.Patience), "moving"))
+	testenv.Eventually(t, "the old shard has dropped them", func() bool { return len(old.Partitions()) == 0 })
+	openAll()
+}
+
 // follow reads a partition until ctx ends, by waiting for each next record. It returns the next offset.
 func (r *running) follow(ctx context.Context, t *testing.T, partition int32) (next log.Offset) {
 	for {

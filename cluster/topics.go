@@ -327,7 +327,14 @@ func (t *Topics) openPartitions(ctx context.Context, topic *state.Topic) error {
 		if _, err := reads.Do(ctx, shard.Reader, reads.Partition{ID: last}); err == nil {
 			continue
 		}
-		_, err := t.forwarding.Call(ctx, shard, 10*len(partitions)+32, func(dst []byte) []byte {
+		partitions, err := t.stillIn(ctx, shard.ID, topic.ID, partitions)
+		if err != nil {
+			return err
+		}
+		if len(partitions) == 0 {
+			continue
+		}
+		_, err = t.forwarding.Call(ctx, shard, 10*len(partitions)+32, func(dst []byte) []byte {
 			return proposal.EncodeOpen(dst, topic.ID, partitions)
 		})
 		if err != nil {
@@ -335,6 +342,19 @@ func (t *Topics) openPartitions(ctx context.Context, topic *state.Topic) error {
 		}
 	}
 	return nil
+}
+
+// stillIn removes the partitions of a topic that have moved out of a shard or were deleted, because they must not be
+// opened there again. The caller's lookup may be seconds old, and this node may have been cut off since. So stillIn
+// first catches up with the metadata shard.
+func (t *Topics) stillIn(ctx context.Context, shard, topic uint64, partitions []int32) ([]int32, error) {
+	if err := t.shards.Confirm(readscope.Without(ctx), bus.MetaShard); err != nil {
+		return nil, err
+	}
+	current := t.shards.Meta().Store.TopicByID(topic)
+	return slices.DeleteFunc(partitions, func(p int32) bool {
+		return current == nil || int(p) < len(current.Shards) && current.Shards[p] != shard
+	}), nil
 }
 
 // DeleteTopic deletes a topic with its records, group offsets, idempotency keys and retention policies. If a source
