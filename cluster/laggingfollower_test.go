@@ -164,6 +164,16 @@ func testMissedMoveOpensNothing(t *testing.T) {
 	}
 }
 
+// TestMissedMoveKeepsCommits: a node that has missed a move reads the offset of a group in the new shard.
+func TestMissedMoveKeepsCommits(t *testing.T) { virtual(t, testMissedMoveKeepsCommits) }
+func testMissedMoveKeepsCommits(t *testing.T) {
+	r, _ := missMove(t)
+	got, _, err := r.Commits(within(t, testenv.Patience), []bus.GroupOffset{{Group: "g", Topic: "t"}})
+	if err != nil || got[0] == nil || got[0].Offset != 7 {
+		t.Errorf("got %v, %v, want offset 7", got, err)
+	}
+}
+
 // TestChangesReachProducers: every node knows of a change on which appends depend by the time it is acknowledged.
 func TestChangesReachProducers(t *testing.T) { virtual(t, testChangesReachProducers) }
 func testChangesReachProducers(t *testing.T) {

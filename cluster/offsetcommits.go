@@ -98,6 +98,9 @@ func (c *Consumers) readCommit(ctx context.Context, g bus.GroupOffset) (none rea
 		return none, err
 	}
 	a, err := reads.Do(ctx, c.shards.Get(s.ID).Reader, reads.Committed{Group: groupID(topic, g)})
+	if err == nil && a.NotOpen { // it may have moved while this node was cut off
+		err = c.shards.Confirm(readscope.Without(ctx), bus.MetaShard)
+	}
 	if _, now, err := c.shards.Locate(g.Topic, g.Partition); err == nil && now.ID != s.ID {
 		return none, raftfault.Moving() // the old shard's offset is out of date or already removed
 	}

@@ -16,6 +16,7 @@ type Offset struct {
 	Note      state.Note
 	NoteBytes int64 // the length of the metadata of all committed offsets in the shard
 	Pending   bool  // an open transaction has another offset
+	NotOpen   bool  // the shard does not have the partition
 }
 
 // In implements Read.
@@ -27,7 +28,7 @@ func (c Committed) In(r *Replica) (a Offset, err error) {
 		a.Note = *commit.Note
 	}
 	if !known {
-		a.Groups = r.Store.GroupCount()
+		a.Groups, a.NotOpen = r.Store.GroupCount(), !r.Store.HasPartition(c.Group.PartitionID)
 	}
 	return a, nil
 }
