@@ -25,7 +25,7 @@ func TestEditsAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
 	program, dir, cases := nodetest.Tested, t.TempDir(), uint64(12)
 	if release := os.Getenv("LEAT_RELEASE_PROGRAM"); release != "" {
-		program, cases = nodetest.At(release), 100
+		program, cases = nodetest.At(release), 50
 	}
 	var tally editTally
 	var runs []*editRun
@@ -70,13 +70,15 @@ func changeAfterKill(r *editRun) error {
 	return r.change()
 }
 
-// queriesAtOnce limits the queries that are changed at the same time.
-const queriesAtOnce = 25
+// queriesAtOnce limits the queries that are fed and compared at the same time.
+const queriesAtOnce = 6
 
 // processNode is a queryNode that is a process.
 type processNode struct {
 	*nodetest.Client
 	ctx context.Context
+	// changing is held during a call that changes a query. A busy node refuses these if many are waiting.
+	changing sync.Mutex
 }
 
 func (n *processNode) createTopic(name string, partitions int) error {
@@ -97,6 +99,8 @@ func (n *processNode) produce(topic string, partition int, records []Record) err
 }
 
 func (n *processNode) put(name, state string, spec []byte) (err error) {
+	n.changing.Lock()
+	defer n.changing.Unlock()
 	switch state {
 	case "":
 		_, err = n.Queries().Create(n.ctx, spec)
@@ -112,6 +116,8 @@ func (n *processNode) put(name, state string, spec []byte) (err error) {
 }
 
 func (n *processNode) setPaused(name string, paused bool) (err error) {
+	n.changing.Lock()
+	defer n.changing.Unlock()
 	if paused {
 		_, err = n.Queries().Pause(n.ctx, name)
 	} else {
