@@ -26,7 +26,7 @@ func (e *execution) noticeEffects(ctx context.Context, c *sql.CreateView) {
 		return
 	}
 	a, how, err := e.queries.Changes.AssessRedefinition(ctx, change.Redefinition{
-		Spec: body, FromNow: e.FromNow || e.Settings.AppliesFromNow(),
+		Spec: body, FromNow: e.FromNow || e.Settings.AppliesFromNow(), AllowLoss: e.AllowLoss || e.Settings.AllowsLoss(),
 	})
 	if err == nil {
 		e.notify(describeAssessment(a, how)...)
@@ -40,6 +40,8 @@ func describeAssessment(a change.Assessment, how change.Method) (lines []string)
 	switch {
 	case how == change.ByEdit:
 		lines = append(lines, "the view would keep its state")
+	case how == change.ByReplace:
+		lines = append(lines, "the view would be computed again, and its sink would get no row twice")
 	case a.Changes.Obstacles() == nil:
 		lines = append(lines, "the view would be rebuilt; with leat.from_now it could keep its state")
 	default:

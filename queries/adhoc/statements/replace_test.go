@@ -412,3 +412,14 @@ func TestReplacingFromNow(t *testing.T) {
 	n.wantNamed(Request{SQL: replace, Settings: session}, "MATERIALIZED VIEW")
 	n.want(`INSERT INTO s VALUES (0, 20); TABLE m`, "0|31|1")
 }
+
+// TestExplainOfAHandover: EXPLAIN assesses the method that the statement would use.
+func TestExplainOfAHandover(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	const view = `MATERIALIZED VIEW m WITH (sink.topic = 'out') AS SELECT v FROM s`
+	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1); CREATE `+view+`; TABLE m`, "1")
+	const explain = `EXPLAIN CREATE OR REPLACE ` + view + ` WHERE v > 0`
+	n.wantNamed(Request{SQL: explain}, "its sink would get no row twice")
+	n.wantNamed(Request{SQL: explain, AllowLoss: true}, "would get all of them a second time")
+}

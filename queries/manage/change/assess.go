@@ -40,6 +40,8 @@ type Assessment struct {
 	Dependents []Dependent `json:"dependents,omitzero"`
 	// Refusal is the error that the change would get; nil if it would be made.
 	Refusal *Refusal `json:"refusal,omitzero"`
+
+	resends bool // a rebuild would send rows to the sink a second time
 }
 
 // Dependent is what a change means for a query that reads the changed one.
@@ -100,14 +102,22 @@ func (s *Service) Assess(ctx context.Context, how Method, body []byte) (Assessme
 
 // AssessRedefinition is Assess for the Spec of a Redefinition, with the Method that Redefine would choose.
 func (s *Service) AssessRedefinition(ctx context.Context, change Redefinition) (Assessment, Method, error) {
-	ctx = AllowingLoss(ctx) // the caller reports the losses
+	try := func(how Method) (Assessment, bool) {
+		a, _, err := s.Assess(ctx, how, change.Spec)
+		return a, err == nil && a.Refusal == nil
+	}
 	if change.FromNow {
-		if a, _, err := s.Assess(ctx, ByEdit, change.Spec); err == nil && a.Refusal == nil {
+		if a, works := try(ByEdit); works {
 			return a, ByEdit, nil
 		}
 	}
-	a, _, err := s.Assess(ctx, ByRebuild, change.Spec)
-	return a, ByRebuild, err
+	rebuild, _, err := s.Assess(ctx, ByRebuild, change.Spec)
+	if rebuild.resends && !change.AllowLoss { // see cascade.withHandoverIfNeeded
+		if a, works := try(ByReplace); works {
+			return a, ByReplace, nil
+		}
+	}
+	return rebuild, ByRebuild, err
 }
 
 // assess is Assess for the compacted spec in text, whose plan is next.
@@ -137,6 +147,7 @@ func (s *Service) assess(
 		return a, nil, result.err
 	}
 	a.Changes, a.RebuildLoses = p.changes, s.losses.WithReaders(q, p.built).Lost()
+	a.resends = s.losses.Repeats(q, p.built)
 	a.Loses, a.Repeats = result.losses.Lost(), result.losses.Repeated()
 	a.Dependents, err = s.dependentsOf(ctx, q, result.rebuilds || result.err != nil)
 	return a, result.warnings, err
