@@ -101,14 +101,16 @@ check('without the scope admin, all dependents are listed, and a change by someb
 })
 
 check('a rebuild that loses rows needs consent, and the options of the view stay', async () => {
-  await sql(`CREATE TABLE visits (page text);
+  await sql(`CREATE TABLE visits (page text) WITH (partitions = 1);
     CREATE MATERIALIZED VIEW seen WITH (sink.topic = 'seen_pages') AS SELECT page FROM visits;
-    INSERT INTO visits VALUES ('a'), ('b'); REFRESH MATERIALIZED VIEW seen`)
+    CREATE MATERIALIZED VIEW pages AS SELECT page, count(*) FROM seen GROUP BY page;
+    INSERT INTO visits VALUES ('b'), ('a'); REFRESH MATERIALIZED VIEW seen`)
+  await call('POST', '/broker/delete-before', JSON.stringify({ topic: 'visits', partition: 0, before_offset: 1 }))
   await open('/queries/seen/edit')
   await editor.press('Control+End')
   await page.keyboard.insertText(` WHERE page = 'a'`)
   await page.locator('.dependents .note.amber', { hasText: 'would have to be rebuilt' }).waitFor()
-  await page.getByText('Saving rebuilds only seen.').waitFor()
+  await page.getByText('Saving rebuilds seen, and then:').waitFor()
   const declineFromNow = async () => {
     await button('Save').click()
     await button('Apply from now on').waitFor()
