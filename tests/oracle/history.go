@@ -80,7 +80,7 @@ func (e *evaluation) enter(what ...any) {
 	if e.past == nil {
 		return
 	}
-	id := fmt.Sprint(what)
+	id := fmt.Sprintln(what...)
 	if len(e.past.specs[id]) == e.entered[id] {
 		e.past.specs[id] = append(e.past.specs[id], e.past.c.Query)
 	}
