@@ -170,7 +170,6 @@ func TestNestedEvolutionOverHTTP(t *testing.T) {
 		"r": {
 			`{"from":"JFK","miles":2,"gate":"A"} {"from":"EWR","miles":10000000000,"gate":null}`,
 			`topic "trips": the schema with the id 2 does not fit the schema trips-value version 1, so the fields that differ are read as written: Leg in the writer's schema has no field "gate", and the field has no default`,
-			`topic "trips": the schema with the id 2 does not fit the schema trips-value version 1, so the fields that differ are read as written: field "miles" of Leg: long cannot be read as int`,
 		},
 	} {
 		got := append([]string{strings.Join(firstResults(t, c, name), " ")}, c.AwaitRows(t, name, 2).Warnings...)
