@@ -121,7 +121,7 @@ func (r *applyRun) diff(ctx context.Context) error {
 		OK bool `json:"ok"`
 		client.AppliedDefinitions
 	}{true, planned}
-	err = r.Print(result, func(w io.Writer) error { return printChanges(w, planned.Changes) })
+	err = r.Print(result, func(w io.Writer) error { return printChanges(w, planned.Changes, true) })
 	if err == nil && len(planned.Changes) > 0 {
 		return cli.SilentExit(cli.ExitConflict)
 	}
@@ -149,7 +149,7 @@ func (r *applyRun) apply(ctx context.Context) error {
 	}
 	r.Warn(first.Warnings...)
 	if r.Format == output.FormatTable {
-		err = printChanges(r.Text(), first.Changes)
+		err = printChanges(r.Text(), first.Changes, false)
 	}
 	last := first
 	for err == nil && len(last.Rebuilding) > 0 {
@@ -219,7 +219,7 @@ func rebuildProgress(next *client.Query) string {
 	return text
 }
 
-func printChanges(w io.Writer, changes []client.DefinitionChange) error {
+func printChanges(w io.Writer, changes []client.DefinitionChange, withAssessments bool) error {
 	if len(changes) == 0 {
 		return output.Line("no changes")(w)
 	}
@@ -236,7 +236,7 @@ func printChanges(w io.Writer, changes []client.DefinitionChange) error {
 		for text := range strings.Lines(c.Diff) {
 			b.WriteString("    " + text)
 		}
-		if c.Assessment != nil {
+		if withAssessments && c.Assessment != nil {
 			for _, line := range cli.AssessmentLines(c.Assessment) {
 				b.WriteString("  " + line + "\n")
 			}
