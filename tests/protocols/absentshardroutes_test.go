@@ -271,7 +271,7 @@ func checkRoutesAreTried(t *testing.T, url string) {
 // differ from run to run.
 func tryRoutes(t *testing.T, url string, header http.Header) (answers []notedAnswer) {
 	t.Helper()
-	volatile := regexp.MustCompile(`_(ms|us)$|^(id|batch_id|cas|version|run|busy|checkpoint)$`)
+	volatile := regexp.MustCompile(`_(ms|us)$|^(id|topic_id|batch_id|cas|version|run|busy|checkpoint)$`)
 	var schema struct{ ID json.Number }
 	for _, trial := range routeTrials() {
 		var body []byte
