@@ -9,8 +9,8 @@ import (
 	"leat/queries/relation"
 )
 
-// Seam describes a stage whose windows change when one plan takes over from another. The old plan has written the
-// windows that end at or before the watermark, and the new plan writes those that end after it.
+// Seam describes a stage whose windows change in a handover. The old plan emits the windows that end at or before the
+// watermark of the handover, and the new plan emits those that end after it.
 type Seam struct {
 	// Known is true if both plans have tumbling windows. Only then are Old and New set.
 	Known bool

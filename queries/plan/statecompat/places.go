@@ -17,7 +17,7 @@ import (
 type Places struct {
 	// Columns names the columns that the grouped rows had at first. They remain the StatefulNode.Columns of the operator.
 	Columns []string `json:"columns"`
-	// List only grows. The places that no aggregate uses are no longer fed, and are never used again.
+	// List is append-only. The place of a removed aggregate gets no more rows, and is not reused.
 	List []Place `json:"list"`
 	// Aggregates has the index in List for each aggregate of the spec.
 	Aggregates []int `json:"aggregates"`
@@ -137,7 +137,7 @@ func (p *Places) lastEdit() int {
 	return p.List[len(p.List)-1].Edit
 }
 
-// wholes returns the indexes of the calls, divided into those that form one aggregate of the user.
+// wholes groups the indexes of the calls by the aggregate in the query that they implement.
 func (g *Grouping) wholes() (all [][]int) {
 	for i, c := range g.Calls {
 		at := slices.IndexFunc(all, func(parts []int) bool { return c.Whole != 0 && g.Calls[parts[0]].Whole == c.Whole })

@@ -44,7 +44,7 @@ type Stage struct {
 	Groups       *Grouping // nil unless the stage has groups over a stream
 	HasJoin      bool
 	Having       string // identifies the condition on its groups; "" if there is none
-	// ExtendsJoin means that Stored has columns which the rows of the join from before an edit lack, or no longer need.
+	// ExtendsJoin means that an edit has changed the columns of the join, so its buffered rows may differ from Stored.
 	ExtendsJoin       bool
 	AsksForEarlyPairs bool // the spec asks a join to emit matches on arrival, without waiting for the watermark
 	OrderedJoins      bool // see legacy.Rules

@@ -107,7 +107,7 @@ func (w *waiting) awaitTable(ctx context.Context, of *spec.Writer, began time.Ti
 		return err
 	}
 	stale := w.config.Jobs.StaleOf(q)
-	// A view over Leat's own topics gets the full wait, after which it may no longer be stale.
+	// A view without an external source may catch up during the wait, so its staleness is checked afterwards.
 	rechecks := stale != nil && !stale.External
 	if rechecks {
 		stale = nil
