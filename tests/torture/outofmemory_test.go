@@ -172,6 +172,11 @@ func (q hungryQuery) try(t *testing.T, n *node, c *client, dir string) {
 	if a := c.call(t.Context(), http.MethodPost, "/queries", nil, spec); a.status != http.StatusCreated {
 		t.Fatalf("status %d, %v: %.300s", a.status, a.err, a.body)
 	}
+	defer func() {
+		if !n.hasExited() {
+			c.must(t, http.MethodDelete, "/queries/q", nil, "")
+		}
+	}()
 	var status struct{ State, Error string }
 	began := time.Now()
 	for ; status.State != "completed" && status.State != "failed"; <-time.After(20 * time.Millisecond) {
@@ -193,7 +198,6 @@ func (q hungryQuery) try(t *testing.T, n *node, c *client, dir string) {
 	if status.State == "failed" && (q.completes || !explained) {
 		t.Errorf("the query has failed: %s", status.Error)
 	}
-	c.must(t, http.MethodDelete, "/queries/q", nil, "")
 }
 
 // withinAddressSpace returns a command that runs a node with memoryRoom more address space than it takes at its start.
