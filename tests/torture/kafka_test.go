@@ -35,9 +35,12 @@ var kafkaQueries = map[string]string{
 // producer continues until the last fault is over.
 func TestKafkaFaults(t *testing.T) {
 	testenv.Slow(t)
-	t.Parallel()
+	brokers := variable(t, "LEAT_KAFKA_BROKERS", 1)
+	if brokers == 1 { // several brokers keep two processors busy, and would starve the tests that have a deadline
+		t.Parallel()
+	}
 	faults, records := variable(t, "LEAT_KAFKA_FAULTS", 6), variable(t, "LEAT_KAFKA_RECORDS", 20_000)
-	p := startKafkaPipeline(t, variable(t, "LEAT_KAFKA_BROKERS", 1))
+	p := startKafkaPipeline(t, brokers)
 	ctx, stop := context.WithCancel(t.Context())
 	var producer sync.WaitGroup
 	t.Cleanup(producer.Wait)

@@ -51,12 +51,13 @@ var keptTopics = []keptTopic{
 // stopped with the reason.
 //
 // LEAT_KAFKA_FAULTS and LEAT_KAFKA_BROKERS set the size. It waits for Kafka's cleaner in real time, for minutes.
+//
+// No other test runs beside it. Each comparison reads topics that grow with time, so a slow one makes the next slower.
 func TestKafkaRetention(t *testing.T) {
 	brokers := variable(t, "LEAT_KAFKA_BROKERS", 0)
 	if brokers == 0 {
 		t.Skip("a long run: make faults sets LEAT_KAFKA_BROKERS")
 	}
-	t.Parallel()
 	const settings = "log.cleaner.backoff.ms=500\nlog.retention.check.interval.ms=500\nlog.initial.task.delay.ms=500"
 	r := &retentionRun{kafkaPipeline: startBesideKafka(t, brokers, settings)}
 	r.revived = map[string]map[keptRecord]bool{}
