@@ -9,9 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"leat/internal/testenv"
 )
+
+// fetchByName is the last version of Fetch that has names of topics instead of IDs. Followers answer it too.
+const fetchByName = 12
 
 // Scan calls visit for each committed record of a topic, at least up to the present high watermarks. It therefore
 // waits for open transactions. address lists brokers of Kafka or nodes of Leat, separated by commas.
@@ -79,4 +83,39 @@ func highWatermarks(ctx context.Context, client *kgo.Client, topic string) (map[
 		ends[p.Partition] = p.Offset
 	}
 	return ends, nil
+}
+
+// ScanReplica calls visit for each record in the broker's own replica of a partition, up to its high watermark. The
+// broker need not be the leader.
+func (b *Broker) ScanReplica(ctx context.Context, topic string, partition int32, visit func(*kgo.Record)) error {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), fetchByName)
+	client, err := newClient(b.Address(Plaintext), kgo.MaxVersions(versions))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	asked := kmsg.NewFetchRequestTopicPartition()
+	asked.Partition, asked.PartitionMaxBytes = partition, 1<<20
+	for {
+		request := kmsg.NewPtrFetchRequest()
+		request.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+		response, err := request.RequestWith(ctx, client.SeedBrokers()[0])
+		if err == nil {
+			err = kerr.ErrorForCode(response.ErrorCode)
+		}
+		if err != nil {
+			return err
+		}
+		from := kgo.ProcessFetchPartitionOpts{Offset: asked.FetchOffset, Topic: topic, Partition: partition}
+		got, next := kgo.ProcessFetchPartition(from, &response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+		if got.Err != nil {
+			return fmt.Errorf("read partition %d of %s at broker %d: %w", partition, topic, b.ID, got.Err)
+		}
+		got.EachRecord(visit)
+		if next == asked.FetchOffset || next >= got.HighWatermark {
+			return nil
+		}
+		asked.FetchOffset = next
+	}
 }

@@ -60,7 +60,7 @@ func TestKafkaRetention(t *testing.T) {
 	}
 	const settings = "log.cleaner.backoff.ms=500\nlog.retention.check.interval.ms=500\nlog.initial.task.delay.ms=500"
 	r := &retentionRun{kafkaPipeline: startBesideKafka(t, brokers, settings)}
-	r.revived = map[string]map[keptRecord]bool{}
+	r.revived, r.began = map[string]map[keptRecord]bool{}, map[string]int64{}
 	for _, topic := range keptTopics {
 		if err := r.apache.CreateTopic(t.Context(), topic.name, keptPartitions, strings.Fields(topic.settings)...); err != nil {
 			t.Fatal(err)
@@ -90,7 +90,8 @@ type retentionRun struct {
 	rounds          atomic.Int64 // that Kafka has acknowledged
 	pads            atomic.Bool  // the key "hot" of the topic "users" gets large records
 	compared, stops int
-	revived         map[string]map[keptRecord]bool // by topic, the revivedKeys of all leaders so far
+	revived         map[string]map[keptRecord]bool // by topic, the revivedKeys that a copy may have read
+	began           map[string]int64               // by topic, the round from which its present copy was made
 }
 
 // follow makes the source copy all topics but some.
@@ -191,18 +192,20 @@ func revivedKeys(records []keptRecord, round int64) map[keptRecord]bool {
 	return revived
 }
 
-func scanKept(t *testing.T, address, topic string) (all []keptRecord) {
-	scanKafka(t, address, topic, func(r *kgo.Record) {
-		one := keptRecord{partition: r.Partition, key: string(r.Key)}
-		one.round, _ = strconv.ParseInt(string(r.Headers[0].Value), 10, 64)
-		if r.Value != nil {
-			one.body = string(r.Value[frameBytes:])
-			if binary.BigEndian.Uint32(r.Value[1:]) == 0 {
-				t.Fatalf("%s has the schema ID 0 in %+v", topic, one)
-			}
+func decodeKept(t *testing.T, r *kgo.Record) keptRecord {
+	one := keptRecord{partition: r.Partition, key: string(r.Key)}
+	one.round, _ = strconv.ParseInt(string(r.Headers[0].Value), 10, 64)
+	if r.Value != nil {
+		one.body = string(r.Value[frameBytes:])
+		if binary.BigEndian.Uint32(r.Value[1:]) == 0 {
+			t.Fatalf("%s has the schema ID 0 in %+v", r.Topic, one)
 		}
-		all = append(all, one)
-	})
+	}
+	return one
+}
+
+func scanKept(t *testing.T, address, topic string) (all []keptRecord) {
+	scanKafka(t, address, topic, func(r *kgo.Record) { all = append(all, decodeKept(t, r)) })
 	return all
 }
 
@@ -219,10 +222,17 @@ func (r *retentionRun) compare(t *testing.T) {
 			return
 		}
 		r.stops += len(stopped)
-		r.follow(t, stopped)
-		r.follow(t, nil)
+		r.copyAgain(t, stopped)
 	}
 	t.Fatalf("topics have stopped %d times in a row without a fault", attempts)
+}
+
+func (r *retentionRun) copyAgain(t *testing.T, topics []string) {
+	r.follow(t, topics)
+	r.follow(t, nil)
+	for _, topic := range topics {
+		r.began[topic] = r.rounds.Load()
+	}
 }
 
 // compareOnce checks all topics up to a round that begins after the call. It returns those that have stopped.
@@ -276,9 +286,16 @@ func (r *retentionRun) compareTopic(t *testing.T, topic keptTopic, through int64
 	}
 	r.revived[topic.name] = revived
 	for key, isLive := range live {
-		if isLive && key.isDeletedBy(through) && !revived[key] {
+		if !isLive || !key.isDeletedBy(through) || revived[key] {
+			continue
+		}
+		fromFollower, err := r.mayComeFromFollower(t, topic.name, key)
+		if err != nil {
+			return err
+		} else if !fromFollower {
 			t.Fatalf("key %s survives its deletion in partition %d of %s", key.key, key.partition, topic.name)
 		}
+		revived[key] = true
 	}
 	original = slices.DeleteFunc(original, func(one keptRecord) bool { return one.round > through || revived[one.keyOnly()] })
 	if i := slices.IndexFunc(original, func(one keptRecord) bool { return !copied[one] }); i >= 0 {
@@ -290,6 +307,30 @@ func (r *retentionRun) compareTopic(t *testing.T, topic keptTopic, through int64
 	}
 	r.compared += len(original)
 	return nil
+}
+
+// mayComeFromFollower reports whether the copy began after a key was deleted, and a broker has missed that tombstone.
+// The broker may have led the partition between two comparisons.
+func (r *retentionRun) mayComeFromFollower(t *testing.T, topic string, key keptRecord) (bool, error) {
+	began := r.began[topic]
+	if !key.isDeletedBy(began) {
+		return false, nil
+	}
+	for _, broker := range r.apache.Brokers {
+		var replica []keptRecord
+		collect := func(record *kgo.Record) { replica = append(replica, decodeKept(t, record)) }
+		if err := broker.ScanReplica(t.Context(), topic, key.partition, collect); err != nil {
+			return false, err
+		}
+		if len(replica) == 0 || replica[len(replica)-1].round <= began {
+			return false, fmt.Errorf("broker %d is not past round %d", broker.ID, began)
+		}
+		if revivedKeys(replica, began)[key] {
+			t.Logf("broker %d has key %s in partition %d of %s without its tombstone", broker.ID, key.key, key.partition, topic)
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // awaitRemovals checks that the copies do not simply keep everything. Leat compacts a partition only when it has some
