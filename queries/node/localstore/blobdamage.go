@@ -3,7 +3,6 @@ package localstore
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/sstable/blob"
@@ -13,12 +12,8 @@ import (
 // Pebble 2.1 panics if it opens a blob file that is missing or has a damaged footer. In a compaction that would end the
 // process. So such files are found before Pebble sees them, and are reported as ordinary errors, which fail the store.
 
-// Open implements vfs.FS.
-func (f *files) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+func (f *files) openBlob(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	opened, err := f.FS.Open(name, options...)
-	if !strings.HasSuffix(name, ".blob") {
-		return opened, err
-	}
 	if err == nil {
 		if err = checkFooter(opened); err == nil {
 			return opened, nil

@@ -229,3 +229,34 @@ func TestMemtablesShareHalfOfTheMemory(t *testing.T) {
 		t.Errorf("the memtables may take %d bytes, want at most %d", f.memtables, most)
 	}
 }
+
+// TestADamagedTableKeepsNoProcessorBusy: the owner of a failed store may close it much later. If a goroutine of Pebble
+// spins meanwhile, the clock of the bubble stands still, and the test times out.
+func TestADamagedTableKeepsNoProcessorBusy(t *testing.T) {
+	whole := t.TempDir()
+	s := open(t, newFolder(Config{Dir: whole}), byLetter)
+	must(t, writeRound(t.Context(), s, 0))
+	s.Close()
+	tables, err := filepath.Glob(filepath.Join(whole, "s", "*.sst"))
+	must(t, err)
+	text, err := os.ReadFile(tables[0])
+	must(t, err)
+	const step = 40 // bytes; it reaches both the footer and the properties, which Pebble reads by itself
+	failed := 0
+	for at := len(text) - 1; at >= 0; at -= step {
+		synctest.Test(t, func(t *testing.T) {
+			dir, damaged := t.TempDir(), slices.Clone(text)
+			damaged[at] ^= 0x10
+			must(t, os.CopyFS(dir, os.DirFS(whole)))
+			must(t, os.WriteFile(filepath.Join(dir, "s", filepath.Base(tables[0])), damaged, 0o600))
+			s := open(t, newFolder(Config{Dir: dir}), byLetter)
+			time.Sleep(time.Second)
+			if s.Err() != nil {
+				failed++
+			}
+		})
+	}
+	if failed == 0 {
+		t.Error("Pebble has not met any damage in the background")
+	}
+}

@@ -75,6 +75,33 @@ func (f *files) writeFailed(err error) error {
 	return err
 }
 
+func (f *files) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+	if strings.HasSuffix(name, ".blob") {
+		return f.openBlob(name, options...)
+	}
+	if !strings.HasSuffix(name, ".sst") {
+		return f.FS.Open(name, options...)
+	}
+	if err := f.admitRead(); err != nil {
+		return nil, err
+	}
+	opened, err := f.FS.Open(name, options...)
+	if err != nil {
+		return nil, err
+	}
+	return &tableFile{File: opened, files: f}, nil
+}
+
+// admitRead backs off and returns an error if the store has ended. Pebble collects the statistics of the tables that it
+// finds when it opens, and repeats that at once after an error. It releases its mutex to read a table.
+func (f *files) admitRead() error {
+	err := f.store.Err()
+	if err != nil {
+		f.store.pause()
+	}
+	return err
+}
+
 func (f *files) OpenDir(name string) (vfs.File, error) {
 	dir, err := f.FS.OpenDir(name)
 	if err != nil {
@@ -101,6 +128,19 @@ func (f *files) MkdirAll(dir string, _ os.FileMode) error {
 
 // Lock does nothing. The node has locked its data directory, and the folder opens each store only once.
 func (f *files) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+
+// tableFile is a table that is being read.
+type tableFile struct {
+	vfs.File
+	files *files
+}
+
+func (f *tableFile) ReadAt(p []byte, offset int64) (int, error) {
+	if err := f.files.admitRead(); err != nil {
+		return 0, err
+	}
+	return f.File.ReadAt(p, offset)
+}
 
 // file is a directory, or a file that is being written.
 type file struct {
