@@ -340,8 +340,11 @@ func TestQueriesOutlastTheStore(t *testing.T) {
 		putBack()
 		c.await("/queries/minutes", fmt.Sprintf(`"in":%d,`, allEvents), `"late":0,`, `"out":19`)
 		c.expect(time.Second, "GET", "/queries/minutes/results", "", `"n":180`)
-		if r := c.Admin.Retry("GET", "/queries/minutes", ""); strings.Contains(string(r.Body), lost) {
-			c.Fatalf("the query still waits: %s", r.Body)
+		time.Sleep(3 * time.Second) // the node of the query tells the others every two seconds what it waits for
+		for _, n := range c.Nodes() {
+			if r := c.Admin.CallAt(n, "GET", "/queries/minutes", ""); r.Failure() != nil || strings.Contains(string(r.Body), lost) {
+				c.Fatalf("the query still waits at %s: %s %s", n, r, r.Body)
+			}
 		}
 
 		time.Sleep(time.Minute) // the caches are empty again
