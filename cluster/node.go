@@ -239,7 +239,9 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	n.Clock.AwaitSet(failed)
 	awaited := func(s *shards.Local) bool {
-		return !s.CaughtUp.Load() && !s.Store.Closed() && !n.control.LacksMajority(n.peers.List(), s.ID)
+		// A departing replica may never catch up, and its leader confirms the removal only once it is ready itself.
+		list := n.peers.List()
+		return list.Keeps(s.Self, s.ID) && !s.CaughtUp.Load() && !s.Store.Closed() && !n.control.LacksMajority(list, s.ID)
 	}
 	for range tick.Every(failed, leaderPoll) {
 		if !slices.ContainsFunc(own, awaited) && failed.Err() == nil {

@@ -90,6 +90,27 @@ func (n *Node) reconcileReplicas(ctx context.Context, m *members.View, running *
 	return nil
 }
 
+// openDepartingReplicas opens the replicas that the member list no longer assigns to this node, but that its raft log
+// still has. Raft may count their votes, so only reconcileReplicas decides when they are deleted. The raft log of a
+// replica is deleted before its other files, so these are complete.
+func (n *Node) openDepartingReplicas() error {
+	stored, err := n.raftLog.DB().ListNodeInfo()
+	if err != nil {
+		return err
+	}
+	for _, r := range stored {
+		if s := n.shards.Find(r.ShardID); s == nil || s.IsLocal() {
+			continue
+		}
+		s, err := n.openReplica(r.ShardID, r.ReplicaID)
+		if err != nil {
+			return err
+		}
+		n.shards.Put(s)
+	}
+	return nil
+}
+
 // removeReplica removes the data of a replica that raft has removed from its shard.
 func (n *Node) removeReplica(ctx context.Context, s *shards.Local) error {
 	ctx, cancel := context.WithTimeout(ctx, control.ChangeTimeout)

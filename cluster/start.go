@@ -228,6 +228,10 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shards.Shard, error
 	if !keeps {
 		return n.absentShard(id), nil
 	}
+	return n.openReplica(id, replica)
+}
+
+func (n *Node) openReplica(id, replica uint64) (*shards.Shard, error) {
 	repairs := repair.New(n.shards.Context(), id, n.copies(), n.config.Logger)
 	stored := payloadrepair.New(n.shards.Context(), id, replica, n.raftLog, n.copies(), repairs, n.config.Logger)
 	m := n.newMachine(id, replica, repairs, stored)
@@ -324,6 +328,9 @@ func engineConfig() dbconfig.EngineConfig {
 // the end of the log with the state of the shards, the identity of the directory, and what the running nodes
 // know. Package amnesia covers a loss that they miss. A directory that isNew has nothing to lose.
 func (n *Node) startRaft(ctx context.Context, isNew bool) error {
+	if err := n.openDepartingReplicas(); err != nil {
+		return err
+	}
 	askOthers := func() error { return n.checkEndsWithPeers(ctx) }
 	for _, check := range []func() error{n.checkEnds, askOthers, n.markRaftLog} {
 		if err := check(); err != nil {
