@@ -125,12 +125,10 @@ func startWithOneLeader(t *testing.T, seed uint64) (c *sim.Cluster, leader, foll
 
 // setExactRoundTrip separates the nodes, and gives them time to measure the distance. Admin is close to all of them.
 func setExactRoundTrip(c *sim.Cluster, roundTrip time.Duration) {
-	for i, n := range c.Nodes() {
+	for _, n := range c.Nodes() {
 		c.Net.SetLinks(n.IP, c.Admin.Host.IP(), simnet.Link{Delay: time.Microsecond, Exact: true})
-		for _, other := range c.Nodes()[:i] {
-			c.Net.SetLinks(n.IP, other.IP, simnet.Link{Delay: roundTrip / 2, Exact: true})
-		}
 	}
+	setAllLinks(c, simnet.Link{Delay: roundTrip / 2, Exact: true})
 	time.Sleep(3 * time.Second)
 }
 
