@@ -202,8 +202,10 @@ planted:
 kills:
 	LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) $(GO) test ./tests/commands -run Faults $(LONG_RUN)
 
-# Release 0.7, from which a test upgrades a cluster. It needs the JSON package of Go 1.26 to write rows as it was released.
+# Release 0.7, from which a test upgrades a cluster.
 LAST_RELEASE = cf1bf9b5b
+
+# With Go 1.27's default implementation of encoding/json, release 0.7 escapes U+2028 in rows.
 BUILD_LAST_RELEASE = GOEXPERIMENT=nojsonv2 $(GO) build
 
 # Injects each fault ROUNDS times into real processes. Nodes that follow Postgres are killed KILLS times, and queries get

@@ -239,7 +239,8 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	n.Clock.AwaitSet(failed)
 	awaited := func(s *shards.Local) bool {
-		// A departing replica may never catch up, and its leader confirms the removal only once it is ready itself.
+		// Waiting for a departing replica could deadlock: it may never catch up, and only a ready leader confirms its
+		// removal.
 		list := n.peers.List()
 		return list.Keeps(s.Self, s.ID) && !s.CaughtUp.Load() && !s.Store.Closed() && !n.control.LacksMajority(list, s.ID)
 	}

@@ -90,9 +90,9 @@ func (n *Node) reconcileReplicas(ctx context.Context, m *members.View, running *
 	return nil
 }
 
-// openDepartingReplicas opens the replicas that the member list no longer assigns to this node, but that its raft log
-// still has. Raft may count their votes, so only reconcileReplicas decides when they are deleted. The raft log of a
-// replica is deleted before its other files, so these are complete.
+// openDepartingReplicas opens the replicas that are in this node's raft log but not in the member list. Each is a voter
+// until raft has removed it from its group, so only reconcileReplicas may delete it. Its state is intact, because
+// removeReplica deletes the raft log first.
 func (n *Node) openDepartingReplicas() error {
 	stored, err := n.raftLog.DB().ListNodeInfo()
 	if err != nil {

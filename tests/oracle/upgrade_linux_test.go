@@ -18,8 +18,7 @@ import (
 
 func TestMain(m *testing.M) { nodetest.Main(m) }
 
-// otherSeeds is the distance to a seed that replaces an unsuitable one. It gives the same kind of query, and is beyond
-// the seeds of the other cases.
+// otherSeeds is added to an unsuitable seed. As a multiple of 12, it keeps the kind of query in GenerateEditable.
 const otherSeeds = 12 << 20
 
 // TestEditsAfterAnUpgrade: the program in LEAT_RELEASE_PROGRAM creates random queries, and runs them over their first

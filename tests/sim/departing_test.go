@@ -10,8 +10,8 @@ import (
 	"leat/tests/sim"
 )
 
-// TestDepartingReplicaSurvivesARestart: a replica that the member list no longer has still votes until raft has removed
-// it. If its node deleted it at a restart, the shard would need all three other replicas to elect a leader.
+// TestDepartingReplicaSurvivesARestart: a replica that is outside the member list but still in the raft group votes
+// after a restart. The group has four voters, so it needs that vote while another node is down.
 func TestDepartingReplicaSurvivesARestart(t *testing.T) {
 	sim.Test(t, func(t *testing.T, seed uint64) {
 		c := sim.Start(t, seed, 5)

@@ -82,7 +82,7 @@ func (f *files) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	if !strings.HasSuffix(name, ".sst") {
 		return f.FS.Open(name, options...)
 	}
-	if err := f.admitRead(); err != nil {
+	if err := f.backOffIfEnded(); err != nil {
 		return nil, err
 	}
 	opened, err := f.FS.Open(name, options...)
@@ -92,9 +92,9 @@ func (f *files) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	return &tableFile{File: opened, files: f}, nil
 }
 
-// admitRead backs off and returns an error if the store has ended. Pebble collects the statistics of the tables that it
-// finds when it opens, and repeats that at once after an error. It releases its mutex to read a table.
-func (f *files) admitRead() error {
+// backOffIfEnded pauses and returns an error if the store has failed or is closed. After a read error, Pebble retries
+// its scan of table statistics in a busy loop. It does not hold its mutex while it reads a table, so the pause is safe.
+func (f *files) backOffIfEnded() error {
 	err := f.store.Err()
 	if err != nil {
 		f.store.pause()
@@ -136,7 +136,7 @@ type tableFile struct {
 }
 
 func (f *tableFile) ReadAt(p []byte, offset int64) (int, error) {
-	if err := f.files.admitRead(); err != nil {
+	if err := f.files.backOffIfEnded(); err != nil {
 		return 0, err
 	}
 	return f.File.ReadAt(p, offset)
