@@ -49,15 +49,17 @@ func (st *Store) Evict(d Disk, bytes int64) {
 			}
 		}
 	}
-	// Each round passes over the same share of each space. Two turns of the clock find every row.
+	var parts []*Part
+	for _, s := range large {
+		parts = slices.AppendSeq(parts, s.eachPart)
+	}
+	// Each round passes over the same share of each part. Two turns of the clock find every row.
 	const rounds = 64
-	for round := 0; round < 2*rounds && excess > 0; round++ {
-		for _, s := range large {
-			for p := range s.eachPart {
-				p.disk = d
-				excess -= p.evict(p.rows.Len()/rounds+1, excess)
-			}
-		}
+	for visits := 2 * rounds * len(parts); visits > 0 && excess > 0; visits-- {
+		p := parts[st.hand%len(parts)]
+		st.hand = (st.hand + 1) % len(parts)
+		p.disk = d
+		excess -= p.evict(p.rows.Len()/rounds+1, excess)
 	}
 }
 

@@ -9,6 +9,9 @@ import (
 // Store has the spaces of a query. The zero value has none. Its methods must not be called while a space is in use.
 type Store struct {
 	spaces []*Space
+	// hand is the index of the part that Evict visits next. If each call began with the first part, it could evict
+	// what Fill has just loaded there forever, and never reach the deleted entries of the other parts.
+	hand int
 }
 
 // Add adds the spaces of an operator. Their order is part of the stored format.
