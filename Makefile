@@ -90,10 +90,17 @@ test test-all check test-clients: export GOFLAGS += '-gcflags=leat/tests/...=-dw
 
 .PHONY: test
 test test-all race test-race oracle: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
-test test-all: export LEAT_BINARY ?= $(CURDIR)/leat
-test: build ## run the tests, except the slow ones
+test-all: export LEAT_BINARY ?= $(CURDIR)/leat
+ifeq ($(PKG)$(RUN),)
+test: export LEAT_BINARY ?= $(CURDIR)/leat
+test: build ## run the tests, except the slow ones; PKG=./cluster RUN=Name selects some
 	$(GO) test -short -tags quick -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m $(SLOW_PACKAGES) ./... # make check vets
 	console/e2e/run story sql
+else
+# The tests that RUN names run in full, even if they are slow. Those that need the program build it themselves.
+test:
+	$(GO) test $(if $(RUN),-run '$(value RUN)',-short -tags quick) -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m $(or $(PKG),./...)
+endif
 
 # This test keeps two processors busy and has a deadline, so nothing runs beside it.
 ALONE = ^TestSmallNode$$
