@@ -13,6 +13,7 @@ import (
 	"leat/api/transport"
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/queries/definitions"
 )
 
@@ -75,10 +76,11 @@ func (h *Definitions) Apply(req *transport.Request) (a AppliedDefinitions, _ err
 	r := definitions.Request{Audit: auditChanges(req.Auditor())}
 	var errs [6]error
 	var waitMs int64
+	var allowLoss bool
 	r.Scope, errs[0] = scopeOf(req)
 	r.DryRun, errs[1] = req.Params.Flag("dry_run")
 	r.Prune, errs[2] = req.Params.Flag("prune")
-	r.AllowLoss, errs[3] = req.Params.Flag("allow_loss")
+	allowLoss, errs[3] = req.Params.Flag("allow_loss")
 	r.FromNow, errs[4] = req.Params.Flag("from_now")
 	waitMs, errs[5] = req.Params.Integer("wait_ms", 0, maxStatementTime.Milliseconds(), time.Minute.Milliseconds())
 	err := cmp.Or(errs[:]...)
@@ -89,7 +91,7 @@ func (h *Definitions) Apply(req *transport.Request) (a AppliedDefinitions, _ err
 		return a, err
 	}
 	r.Wait = time.Duration(waitMs) * time.Millisecond
-	ctx := req.WhileConnected(req.Timeout(definitionTime + r.Wait))
+	ctx := loss.WithConsent(req.WhileConnected(req.Timeout(definitionTime+r.Wait)), allowLoss)
 	a.Result, err = h.definer.Apply(withSamples(ctx, req), r)
 	return a, err
 }

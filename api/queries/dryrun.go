@@ -5,6 +5,7 @@ import (
 
 	"leat/api/httperror"
 	"leat/api/transport"
+	"leat/internal/loss"
 	"leat/queries/manage/change"
 	"leat/queries/plan/sample"
 )
@@ -25,10 +26,7 @@ func (h *Handler) assess(req *transport.Request, how change.Method, spec []byte,
 	err = h.retryUnknown(req, func() (err error) {
 		ctx := withSamples(withLimits(req.Deadline(), req), req)
 		defer sample.Release(ctx)
-		if allowLoss {
-			ctx = change.AllowingLoss(ctx)
-		}
-		a.Assessment, a.Warnings, err = h.queries.Changes.Assess(ctx, how, spec)
+		a.Assessment, a.Warnings, err = h.queries.Changes.Assess(loss.WithConsent(ctx, allowLoss), how, spec)
 		return err
 	})
 	if err != nil {

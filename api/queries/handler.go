@@ -16,6 +16,7 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/log/bus"
 	"leat/queries/manage/change"
 	"leat/queries/manage/preview"
@@ -142,10 +143,7 @@ type accept func(ctx context.Context, body []byte) (name string, warnings spec.W
 // editing adapts Edit, Rebuild or Replace to the results of Create: existing is always true.
 func (h *Handler) editing(edit accept, allowLoss bool) accept {
 	return func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error) {
-		if allowLoss {
-			ctx = change.AllowingLoss(ctx)
-		}
-		if name, warnings, _, err = edit(ctx, body); err == nil {
+		if name, warnings, _, err = edit(loss.WithConsent(ctx, allowLoss), body); err == nil {
 			warnings = append(warnings, h.queries.Changes.BrokenViews(ctx, name)...)
 		}
 		return name, warnings, true, err

@@ -22,8 +22,6 @@ type Request struct {
 	DryRun bool // only the trial is made
 	// Prune drops the views and queries in the scope that have no file.
 	Prune bool
-	// AllowLoss permits changes that delete records, and rebuilds that lose rows.
-	AllowLoss bool
 	// FromNow applies a changed query to new records only, if its state fits.
 	FromNow bool
 	// Wait is how long the call waits for rebuilds.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -24,7 +25,7 @@ func (t *trial) checkHandovers(ctx context.Context, cluster *site) error {
 			case !n.resendsToAddress():
 			case t.actionOf(to.Name) == Alter: // it continues at its position
 			case t.actionOf(from.Name) == Drop && t.actionOf(to.Name) == Create: // see planWithRenames
-			case n.computesSame() && !t.AllowLoss && cluster.hasResults(ctx, from.Name):
+			case n.computesSame() && !loss.Allowed(ctx) && cluster.hasResults(ctx, from.Name):
 				problems = append(problems, n.duplicateProblem(fmt.Sprintf("To rename a query, use %s and a free name, and "+
 					"reuse its old name in a later run. To send the rows again, use %s.", howto.Prune, howto.AllowLoss)))
 			default:

@@ -8,6 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/queries/manage/change"
 	"leat/queries/sql/sqlstate"
 )
@@ -24,23 +25,23 @@ func (s *Service) planWithRenames(ctx context.Context, request Request, cluster 
 		return first, cmp.Or(refused, err)
 	}
 	if !request.Prune {
-		return first, cmp.Or(refused, first.checkResends(orphans, created))
+		return first, cmp.Or(refused, first.checkResends(ctx, orphans, created))
 	}
 	// Queries that compute different rows are paired only with FromNow, or if dropping and creating them is refused.
 	renames := pair(slices.DeleteFunc(slices.Clone(orphans), func(c *candidate) bool {
 		return cluster.queries.Changes.IsReproducible(c.Query)
 	}), created, request.FromNow || refused != nil)
 	if renames == nil {
-		return first, cmp.Or(refused, first.checkResends(orphans, created))
+		return first, cmp.Or(refused, first.checkResends(ctx, orphans, created))
 	}
 	second, err := s.planRepeatedly(ctx, request, cluster, renames)
 	repeatsRows := func(n renaming) bool { return n.resends() && cluster.hasResults(ctx, n.from.Name) }
 	switch {
 	case err == nil:
-		return second, second.checkResends(orphans, created)
+		return second, second.checkResends(ctx, orphans, created)
 	case isTemporary(ctx, err):
 		return second, err
-	case refused != nil || !request.AllowLoss && slices.ContainsFunc(renames, repeatsRows):
+	case refused != nil || !loss.Allowed(ctx) && slices.ContainsFunc(renames, repeatsRows):
 		return second, second.explainRenames(err)
 	}
 	for _, n := range renames {
@@ -58,7 +59,7 @@ func (s *site) hasResults(ctx context.Context, name string) bool {
 
 // checkResends warns of new queries that may repeat rows in the sink of a query without a file. It refuses those that
 // would repeat all rows beside that query.
-func (r *run) checkResends(orphans, created []*candidate) error {
+func (r *run) checkResends(ctx context.Context, orphans, created []*candidate) error {
 	var problems []Problem
 	for _, to := range created {
 		if slices.ContainsFunc(r.renames, func(n renaming) bool { return n.to == to }) {
@@ -67,7 +68,7 @@ func (r *run) checkResends(orphans, created []*candidate) error {
 		original := slices.IndexFunc(orphans, func(from *candidate) bool { return renaming{from, to}.isDuplicate() })
 		similar := slices.IndexFunc(orphans, func(from *candidate) bool { return renaming{from, to}.resends() })
 		switch {
-		case original >= 0 && !r.Prune && !r.AllowLoss:
+		case original >= 0 && !r.Prune && !loss.Allowed(ctx):
 			hint := fmt.Sprintf("To rename the query, use %s. To run both, use %s.", howto.Prune, howto.AllowLoss)
 			problems = append(problems, renaming{orphans[original], to}.duplicateProblem(hint))
 		case similar >= 0:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/adhoc/statements"
@@ -79,8 +80,8 @@ func (s *sourceSpec) apply(ctx context.Context, at *site) (result change.Redefin
 // changeTables gives a trial the tables that the source has now, as they will be.
 func (s *sourceSpec) changeTables(ctx context.Context, at *site, accepted source.Accepted) error {
 	for _, change := range accepted.Retention {
-		if loss := lossBy(change.From, change.To, bus.Retention{}); loss != "" && !s.AllowLoss {
-			return errLoss("topic %q would lose records, because it would %s", change.Topic, loss)
+		if lost := lossBy(change.From, change.To, bus.Retention{}); lost != "" && !loss.Allowed(ctx) {
+			return errLoss("topic %q would lose records, because it would %s", change.Topic, lost)
 		}
 	}
 	status, _ := at.sources.Get(s.spec.Name) // a new source has no tables
@@ -90,7 +91,7 @@ func (s *sourceSpec) changeTables(ctx context.Context, at *site, accepted source
 		case described:
 			next[table.Topic] = &found
 		case slices.Contains(accepted.Topics, table.Topic):
-		case !s.AllowLoss:
+		case !loss.Allowed(ctx):
 			return errLoss("source %q would no longer follow table %s, and topic %q would be deleted", s.spec.Name, table.Name,
 				table.Topic)
 		default:

@@ -9,6 +9,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/queries/adhoc/statements"
 	"leat/queries/manage/change"
 	"leat/queries/spec/sqltable"
@@ -106,7 +107,7 @@ func (s *statement) apply(ctx context.Context, at *site) (result change.Redefine
 	if s.isImplied {
 		return result, nil
 	}
-	request := statements.Request{Guard: at.Guard, AllowLoss: s.AllowLoss, FromNow: s.FromNow, Timeout: stepTime}
+	request := statements.Request{Guard: at.Guard, AllowLoss: loss.Allowed(ctx), FromNow: s.FromNow, Timeout: stepTime}
 	if s.topic == s.name {
 		request.MadeTopic = at.madeTopics[s.topic]
 	}

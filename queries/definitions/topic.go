@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/manage/change"
@@ -164,8 +165,8 @@ func (t *topicSpec) apply(ctx context.Context, at *site) (result change.Redefine
 				return err
 			}
 		}
-		if loss := lossBy(own.Retention, next.Retention, general.Retention); loss != "" && !t.AllowLoss {
-			return errLoss("topic %q would lose records, because it would %s", t.Name, loss)
+		if lost := lossBy(own.Retention, next.Retention, general.Retention); lost != "" && !loss.Allowed(ctx) {
+			return errLoss("topic %q would lose records, because it would %s", t.Name, lost)
 		}
 		*own = next
 		return nil

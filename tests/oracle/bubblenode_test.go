@@ -16,11 +16,11 @@ import (
 
 	"leat/connectors"
 	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/manage"
-	"leat/queries/manage/change"
 	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -157,7 +157,7 @@ func (n *bubbleNode) put(_, state string, spec []byte) (err error) {
 	case "keep":
 		_, _, _, err = changes.Edit(ctx, spec)
 	case replaceAnyway:
-		_, _, _, err = changes.Replace(change.AllowingLoss(ctx), spec)
+		_, _, _, err = changes.Replace(loss.WithConsent(ctx, true), spec)
 	default:
 		_, _, _, err = changes.Replace(ctx, spec)
 	}

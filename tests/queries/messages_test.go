@@ -7,8 +7,8 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/internal/loss"
 	"leat/queries/manage"
-	"leat/queries/manage/change"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 )
@@ -114,7 +114,7 @@ func (m *managed) planAndRebuild(body []byte) (*plan.Plan, []string) {
 		m.t.Fatal(problems)
 	}
 	// Rebuild can answer an unchanged spec that it refuses with existing instead of an error.
-	_, warnings, existing, err := m.Changes.Rebuild(change.AllowingLoss(m.t.Context()), body)
+	_, warnings, existing, err := m.Changes.Rebuild(loss.WithConsent(m.t.Context(), true), body)
 	if err != nil || existing {
 		m.t.Fatalf("no rebuild has started: %v, warnings %q", err, warnings)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/queries/manage"
 	"leat/queries/manage/change"
 	"leat/queries/spec"
@@ -66,7 +67,7 @@ func (s *sourceScene) recompute(call, text string) (warnings spec.Warnings) {
 	ctx, changed := s.t.Context(), strings.NewReplacer("sum(v)", "sum(v + 1)", `:"v"`, `:"v + 1"`).Replace(text)
 	switch call {
 	case "insisting":
-		ctx = change.AllowingLoss(ctx)
+		ctx = loss.WithConsent(ctx, true)
 	case "changed":
 		text = changed
 	case "restart":
@@ -74,7 +75,7 @@ func (s *sourceScene) recompute(call, text string) (warnings spec.Warnings) {
 		s.check(s.Changes.Restart(ctx, "q"))
 		return warnings
 	case "replace":
-		result, err := s.Changes.Redefine(ctx, change.Redefinition{Name: "q", Spec: []byte(changed), AllowLoss: true})
+		result, err := s.Changes.Redefine(loss.WithConsent(ctx, true), change.Redefinition{Name: "q", Spec: []byte(changed)})
 		s.check(err)
 		return result.Warnings
 	}

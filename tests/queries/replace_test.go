@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/manage"
-	"leat/queries/manage/change"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/querytest/fetchtest"
@@ -410,7 +410,7 @@ func TestReplaceAfterExpiry(t *testing.T) {
 			ctx, next := t.Context(), named("q", fmt.Sprintf(members, 1))
 			if isLoss {
 				m.wantNoReplace(next, "rows_lost", `the first records of topic "in" have expired`)
-				ctx = change.AllowingLoss(ctx)
+				ctx = loss.WithConsent(ctx, true)
 			}
 			m.replace(ctx, next)
 		})

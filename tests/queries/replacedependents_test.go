@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/internal/loss"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/manage"
@@ -272,6 +273,6 @@ func TestRedefineWithASeam(t *testing.T) {
 			t.Fatalf("got %+v", refusal)
 		}
 		m.wantNoReplace(next, "rows_lost", "may get the latest rows twice")
-		m.replace(change.AllowingLoss(t.Context()), next)
+		m.replace(loss.WithConsent(t.Context(), true), next)
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries/manage/change"
+	"leat/internal/loss"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
@@ -188,7 +188,7 @@ func TestReplaceBoundedQueries(t *testing.T) {
 				ctx := t.Context()
 				if c.refusal != "" {
 					m.wantNoReplace(specOf(c.to, "b"), "rows_lost", c.refusal)
-					ctx = change.AllowingLoss(ctx)
+					ctx = loss.WithConsent(ctx, true)
 				}
 				m.replace(ctx, specOf(c.to, "b"))
 				got := strings.NewReplacer("{", "", "}", "", `"`, "").Replace(strings.Join(valuesIn(t, b, "out"), " "))

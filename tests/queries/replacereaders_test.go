@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/internal/loss"
 	"leat/log/bus"
 	"leat/queries/manage"
 	"leat/queries/manage/change"
@@ -107,7 +108,7 @@ func TestRenamedDependentIsStillRebuilt(t *testing.T) {
 					t.Error(err)
 				}
 			}))
-			m.replace(change.AllowingLoss(t.Context()), writerSpec("v > 6"))
+			m.replace(loss.WithConsent(t.Context(), true), writerSpec("v > 6"))
 			m.must(m.Changes.Resume)
 			time.Sleep(3 * time.Second)
 			querytest.WantRows(t, "sink", valuesIn(t, b, "out"), `{"v":9}`, `{"v":9}`, `{"v":8}`)

@@ -28,7 +28,7 @@ func (e *execution) noticeEffects(ctx context.Context, c *sql.CreateView) (edits
 		return false
 	}
 	a, how, err := e.queries.Changes.AssessRedefinition(ctx, change.Redefinition{
-		Spec: body, FromNow: e.FromNow || e.Settings.AppliesFromNow(), AllowLoss: e.AllowLoss || e.Settings.AllowsLoss(),
+		Spec: body, FromNow: e.FromNow || e.Settings.AppliesFromNow(),
 	})
 	if err == nil {
 		e.notify(describeAssessment(a, how)...)

@@ -46,7 +46,6 @@ func (e *execution) define(ctx context.Context, command any) (tag string, _ erro
 
 // redefine changes an object of a kind, and waits until the views that depend on it have switched.
 func (e *execution) redefine(ctx context.Context, kind sql.ObjectKind, change change.Redefinition) error {
-	change.AllowLoss = e.AllowLoss || e.Settings.AllowsLoss()
 	change.FromNow = e.FromNow || e.Settings.AppliesFromNow()
 	change.Lenient = change.Lenient && e.converged == nil
 	result, err := e.queries.Changes.Redefine(ctx, change)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/internal/memory"
 	"leat/internal/readscope"
 	"leat/log"
@@ -82,7 +83,7 @@ type Request struct {
 	Timeout time.Duration // 0 = DefaultTimeout
 	// AwaitSources makes each statement wait until the sources that it reads have caught up with their databases.
 	AwaitSources bool
-	// AllowLoss is change.Redefinition.AllowLoss. The setting leat.allow_loss has the same effect.
+	// AllowLoss is the consent for package loss. The setting leat.allow_loss has the same effect.
 	AllowLoss bool
 	// FromNow is change.Redefinition.FromNow. The setting leat.from_now has the same effect.
 	FromNow bool
@@ -156,7 +157,7 @@ func (x *Executor) do(
 ) (err error) {
 	definer := cmp.Or[Guard](r.Guard, unguarded{})
 	r.Timeout, r.Guard = cmp.Or(r.Timeout, DefaultTimeout), definer.Reading()
-	ctx = Limited(ctx, r.Guard)
+	ctx = loss.WithConsent(Limited(ctx, r.Guard), r.AllowLoss || r.Settings.AllowsLoss())
 	var cancel context.CancelFunc
 	if r.endless {
 		ctx, cancel = context.WithCancel(ctx)

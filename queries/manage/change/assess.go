@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/queries/plan/statecompat"
 	"leat/queries/results/sweep"
 	"leat/queries/spec"
@@ -96,7 +97,7 @@ func (s *Service) AssessRedefinition(ctx context.Context, change Redefinition) (
 		}
 	}
 	rebuild, _, err := s.Assess(ctx, ByRebuild, change.Spec)
-	if rebuild.resends && !change.AllowLoss { // see cascade.addHandoverIfNeeded
+	if rebuild.resends && !loss.Allowed(ctx) { // see cascade.addHandoverIfNeeded
 		if a, works := try(ByReplace); works {
 			return a, ByReplace, nil
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/results/sweep"
@@ -62,7 +63,7 @@ type pass struct {
 	handovers map[string]*catalogue.Handover
 	updates   []update
 	obstacles []obstacle
-	accepted  []string // warnings about rebuilds that lose or repeat rows, which AllowLoss permits
+	accepted  []string // warnings about rebuilds that lose or repeat rows, with the consent of the caller
 
 	brokenViews []string // names of the non-materialized views that the change would break
 }
@@ -343,20 +344,20 @@ func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 // rebuild records in the simulated catalogue that a rebuild replaces q with newVersion. dueToChange is false if q needs
 // the rebuild only because of an earlier change.
 //
-// If dueToChange is true, the user must have permission to change q, and the rebuild must lose no rows unless AllowLoss
-// is set. If either check fails, rebuild only adds the reason to c.obstacles.
+// If dueToChange is true, the user must have permission to change q, and the rebuild must lose no rows unless the
+// caller consents. If either check fails, rebuild only adds the reason to c.obstacles.
 func (c *cascade) rebuild(q, newVersion *catalogue.Query, dueToChange bool) error {
 	if dueToChange && (!c.isAuthorized(q) || authz.CheckDatabases(c.ctx, newVersion.Sinks) != nil) {
 		c.obstacles = append(c.obstacles, c.forbiddenQuery(q))
 		return nil
 	}
 	if dueToChange && newVersion.Handover == nil { // a handover has been checked for losses
-		switch loss := c.losses.Of(q, newVersion, c.change.Topic); {
-		case loss == "":
-		case c.change.AllowLoss:
-			c.accepted = append(c.accepted, sweep.Warning(q.Name, loss))
+		switch lost := c.losses.Of(q, newVersion, c.change.Topic); {
+		case lost == "":
+		case loss.Allowed(c.ctx):
+			c.accepted = append(c.accepted, sweep.Warning(q.Name, lost))
 		default:
-			c.obstacles = append(c.obstacles, c.lossObstacle(q, loss))
+			c.obstacles = append(c.obstacles, c.lossObstacle(q, lost))
 			return nil
 		}
 	}

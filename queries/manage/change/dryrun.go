@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/queries/plan/sourcetable"
 	"leat/queries/plan/tablechange"
 	"leat/queries/source/store"
@@ -147,6 +148,7 @@ func (t DryRun) QueryProblem(ctx context.Context, name string) string {
 // Switch simulates the completion of the named queries' rebuilds: within the dry run, each query switches to its new
 // version at once, as if that version had caught up.
 func (t DryRun) Switch(ctx context.Context, names []string) error {
+	ctx = loss.WithConsent(ctx, false) // the real rebuilder runs outside the caller's request
 	list, err := t.service.inDependencyOrder(names)
 	for i := 0; i < len(list) && err == nil; i++ {
 		q := list[i]

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/plan"
@@ -31,7 +32,7 @@ import (
 // continues to run until the new one has caught up. The spec may be the one that the query already has.
 //
 // The warnings say which rows the rebuild would lose. Deployment scripts resend unchanged specs, so an unchanged spec
-// does not start a rebuild that would lose rows, unless ctx comes from AllowingLoss.
+// does not start a rebuild that would lose rows, unless loss.Allowed(ctx).
 //
 // If a rebuild with the same spec is in progress, it continues, and existing is true. If that rebuild has failed, it is
 // restarted. Sending the spec of the current version cancels a rebuild in progress, unless source tables have changed
@@ -95,21 +96,13 @@ func (s *Service) typeWarnings(ctx context.Context, q *catalogue.Query, next *pl
 	return append(retypedFields(ctx, s.catalogue, q, next), s.compiler.formerLabels(ctx, q, next)...)
 }
 
-type allowLossKey struct{}
-
-// AllowingLoss returns a context in which Rebuild starts a rebuild that may lose rows, even if the spec is unchanged.
-// Replace then accepts losses too.
-func AllowingLoss(ctx context.Context) context.Context {
-	return context.WithValue(ctx, allowLossKey{}, true)
-}
-
 // reasonToKeep returns a warning if q should keep its current version instead of being rebuilt as newVersion, because
 // the spec is unchanged and a rebuild would lose rows. Otherwise it returns "". newPlan is the plan of newVersion.
 func (s *Service) reasonToKeep(ctx context.Context, q, newVersion *catalogue.Query, newPlan *plan.Plan) string {
 	hasSpec := func(v *catalogue.Query) bool {
 		return v != nil && spec.Differences(spec.Reworded(v.Spec, newVersion.Spec), newVersion.Spec) == nil
 	}
-	if ctx.Value(allowLossKey{}) != nil || !hasSpec(q) || hasSpec(q.Rebuild) {
+	if loss.Allowed(ctx) || !hasSpec(q) || hasSpec(q.Rebuild) {
 		return ""
 	}
 	losses := s.losses.WithReaders(q, newVersion)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"leat/internal/loss"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/spec"
@@ -48,8 +49,6 @@ type Redefinition struct {
 	// Lenient makes the change succeed even if a dependent would break or cannot be rebuilt. The result then has a
 	// warning about that dependent.
 	Lenient bool
-	// AllowLoss permits a rebuild that would lose rows, or write duplicates to a sink.
-	AllowLoss bool
 	// FromNow keeps the existing rows, and applies the new Spec to further records only. The query is then rebuilt only
 	// if it cannot be edited in place.
 	FromNow bool
@@ -194,7 +193,7 @@ func (c *cascade) assessSpec() error {
 		return err
 	}
 	after, err := future.catalogue.Find(c.change.Name)
-	ctx, how := AllowingLoss(c.ctx), ByRebuild // the cascade has checked the losses
+	ctx, how := loss.WithConsent(c.ctx, true), ByRebuild // the cascade has checked the losses
 	switch {
 	case err != nil || newest(after).ID == newest(before).ID && after.Resumes == before.Resumes:
 		return err

@@ -13,6 +13,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/results/sweep"
@@ -30,7 +31,7 @@ import (
 // that may change its rows and loses none. If no replacement starts, one of the warnings satisfies SaysNotRebuilt.
 //
 // Besides the errors of Rebuild, there are two of kind Conflict. "rows_lost" means that rows would be lost or repeated;
-// a context from AllowingLoss turns that into warnings. "not_replaceable" means that no handover is possible.
+// consent (loss.Allowed) turns that into warnings. "not_replaceable" means that no handover is possible.
 func (s *Service) Replace(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
@@ -380,7 +381,7 @@ func eventTimeOf(s *spec.Source) string {
 // describeRequest sets the parts of a handover that depend on the request and on the present state of q. A query that
 // is paused or has failed is halted at once, so that resuming it does not let the old spec process more records.
 func (s *Service) describeRequest(ctx context.Context, q *catalogue.Query, h *catalogue.Handover) {
-	h.AllowLoss = h.AllowLoss || ctx.Value(allowLossKey{}) != nil
+	h.AllowLoss = h.AllowLoss || loss.Allowed(ctx)
 	h.Halt = h.Halt || q.Paused || s.statuses.HasFailed(q)
 	if q.Paused {
 		h.PausedAt = new(q.Resumes)
@@ -391,7 +392,7 @@ func (s *Service) describeRequest(ctx context.Context, q *catalogue.Query, h *ca
 // because it repeats rows in a sink, and a handover loses nothing.
 func (c *cascade) addHandoverIfNeeded(q *catalogue.Query, v *catalogue.Version, next *plan.Plan) error {
 	built := q.WithVersion(*v, catalogue.Building)
-	if c.change.AllowLoss || c.change.Erase != nil || !c.losses.Repeats(q, built) || c.isSwitching(q) {
+	if loss.Allowed(c.ctx) || c.change.Erase != nil || !c.losses.Repeats(q, built) || c.isSwitching(q) {
 		return nil
 	}
 	if err := c.require(c.ctx, feature.Edits); fault.CodeOf(err) == "not_ready" {
