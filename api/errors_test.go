@@ -180,7 +180,7 @@ func TestNotLeaderRedirects(t *testing.T) {
 		produce + "?key=a%2Fb":                           "",
 		produce + "?key=p%2F%2Fq+%20%2B%00%C3%BC%3f%23&": "",
 		produce + "?":                                    "",
-		"http://other.example" + produce + "?key=a//b":   produce + "?key=a//b",
+		"http://localhost:1" + produce + "?key=a//b":     produce + "?key=a//b",
 	} {
 		if want == "" {
 			want = sent

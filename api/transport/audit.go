@@ -46,7 +46,7 @@ func (r *Request) audit(route *Route, err error) {
 		return
 	}
 	c, event := r.http.Context(), r.event()
-	event.ReadOnly = route.Method == http.MethodGet && !c.Hijacked()
+	event.ReadOnly = route.Method == http.MethodGet && !r.isDownload
 	event.Details = append(event.Details, "status", c.Response.StatusCode())
 	event.Details = append(event.Details, r.audited...)
 	switch {

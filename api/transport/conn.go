@@ -35,9 +35,10 @@ type conn struct {
 	bulk     bool                      // the connection has had a large response
 	linger   atomic.Bool               // part of the request is unread: drain it before closing
 	stream   atomic.Bool               // the answer is a Stream
+	download atomic.Bool               // the answer is a Download
+	reset    atomic.Bool               // see resetOnClose
 	usesDisk atomic.Bool               // the current request may wait for the disk
 	patience time.Duration             // time allowed to write a part of a download; 0 = the write timeout
-	over     atomic.Bool               // the last read failed, or the connection is closed: nothing more can be read
 	permit   atomic.Pointer[grounds]   // what authorizes the stream; nil if there is no stream
 	revoked  atomic.Pointer[time.Time] // when a revoked stream ends, even if the client has not read all of it
 	arrivals gate.Arrivals
@@ -58,8 +59,23 @@ func (c *conn) release() {
 // abort closes the connection at once, even during a request. Any goroutine may call it.
 func (c *conn) abort() {
 	c.linger.Store(false)
-	c.over.Store(true)
-	_ = c.Conn.Close()
+	_ = c.disconnect()
+}
+
+// disconnect closes the socket. Before a reset, TLS must not announce an orderly end.
+func (c *conn) disconnect() error {
+	if c.reset.Load() {
+		return c.socket().Close()
+	}
+	return c.Conn.Close()
+}
+
+// socket returns the connection below TLS.
+func (c *conn) socket() net.Conn {
+	if s, ok := c.Conn.(*secured); ok {
+		return s.plain
+	}
+	return c.Conn
 }
 
 func (c *conn) Read(p []byte) (int, error) {
@@ -87,7 +103,6 @@ func (c *conn) Read(p []byte) (int, error) {
 		}
 		return n, err
 	}
-	c.over.Store(true)
 	switch state := c.state.Load(); {
 	case state == stateIdle && errors.Is(err, os.ErrDeadlineExceeded):
 		return 0, io.EOF // there is no request to answer
@@ -157,8 +172,8 @@ func (c *conn) SetDeadline(t time.Time) error {
 	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
-// ignoreClosed returns nil for the error of a closed connection, because fasthttp panics if a deadline cannot be set.
-// The next read or write reports it anyway.
+// ignoreClosed returns nil for the error of a closed connection, which the next read or write reports anyway. If a
+// deadline cannot be set, fasthttp does not call the function of a hijacked connection, and that has to release memory.
 func ignoreClosed(err error) error {
 	if errors.Is(err, net.ErrClosed) {
 		return nil
@@ -170,16 +185,13 @@ func ignoreClosed(err error) error {
 // once would send a reset, and the client's system may then drop the response.
 func (c *conn) Close() error {
 	c.answer.Set(0) // the buffer is not recycled, because another goroutine may be writing it
-	if c.listener.draining.Load() && c.state.Load() == stateIdle && !c.over.Load() {
-		return nil // fasthttp closes it at once, but a request may be arriving; the drain deadline closes it
-	}
-	c.over.Store(true)
 	c.once.Do(func() {
-		if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && c.linger.Load() && half.CloseWrite() == nil {
+		half, ok := c.Conn.(interface{ CloseWrite() error })
+		if ok && c.linger.Load() && !c.reset.Load() && half.CloseWrite() == nil {
 			_ = c.Conn.SetReadDeadline(time.Now().Add(lingerTime))
 			_, _ = io.CopyN(io.Discard, c.Conn, lingerBytes)
 		}
-		c.closeErr = c.Conn.Close()
+		c.closeErr = c.disconnect()
 		c.listener.Remove(c)
 	})
 	return c.closeErr

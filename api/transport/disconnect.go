@@ -22,12 +22,8 @@ func (r *Request) HungUp() (gone bool) {
 
 // socket returns the connection below TLS, nil if it is not known.
 func (r *Request) socket() net.Conn {
-	connection, ok := r.http.Context().Conn().(*conn)
-	if !ok {
-		return nil
+	if connection, ok := r.http.Context().Conn().(*conn); ok {
+		return connection.socket()
 	}
-	if s, ok := connection.Conn.(*secured); ok {
-		return s.plain
-	}
-	return connection.Conn
+	return nil
 }

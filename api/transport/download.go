@@ -3,10 +3,7 @@ package transport
 import (
 	"context"
 	"io"
-	"net"
 	"net/http"
-	"net/http/httputil"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,8 +17,8 @@ import (
 const TypeBytes = "application/octet-stream"
 
 // Download answers with a file of unknown size. It calls write after the handler has returned; write may use pieces of
-// any size. If write fails or the token is revoked, the connection is closed before the end of the chunked response, so
-// that the client notices that the file is incomplete. allow is called again when the tokens change.
+// any size. If write fails or the token is revoked, the client notices that the file is incomplete, see hijack. allow
+// is called again when the tokens change.
 //
 // A download may take any time. Only a client that takes no data for Limits.DownloadTimeout is disconnected.
 //
@@ -31,6 +28,7 @@ func (r *Request) Download(scopes access.Scope, allow func(access.Grants) error,
 }
 
 // SetTrailer adds a field after the end of a complete download. value is called when all of it has been written.
+// HTTP/1.0 has no trailers.
 func (r *Request) SetTrailer(name string, value func() string) {
 	r.trailer = func() string { return name + ": " + value() + "\r\n" }
 }
@@ -41,12 +39,10 @@ func (r *Request) DownloadAs(
 ) {
 	request, s := r.http.Context(), r.server
 	setHead(&request.Response, http.StatusOK, contentType)
-	request.Response.Header.SetContentLength(-1)
-	request.Response.Header.SetConnectionClose()
-	head := slices.Clone(request.Response.Header.Header())
 	permit, path := r.Permit(scopes, allow), strings.Clone(httperror.Clip(r.http.Path()))
 	if c, ok := request.Conn().(*conn); ok {
 		c.stream.Store(true)
+		c.download.Store(true)
 		c.permit.Store(&permit.grounds)
 		c.patience = s.limits.DownloadTimeout
 	}
@@ -55,33 +51,22 @@ func (r *Request) DownloadAs(
 	r.receiver = nil // it now ends with the download
 	s.running.Add(1)
 	s.streams.Add(1)
-	request.HijackSetNoResponse(true)
-	request.Hijack(func(c net.Conn) {
-		defer s.running.Done()
-		defer s.streams.Add(-1)
-		var out io.Writer = c
+	r.isDownload = true
+	r.hijack(func(body io.Writer) (string, error) {
 		if receiver != nil {
 			defer receiver.end()
-			receiver.out, out = c, receiver
+			receiver.out, body = body, receiver
 		}
-		_, err := out.Write(head)
-		body := httputil.NewChunkedWriter(&permitted{out, permit})
-		writeErr := write(body)
-		if err == nil {
-			err = writeErr
+		if err := write(&permitted{body, permit}); err != nil || trailer == nil {
+			return "", err
 		}
-		if err == nil {
-			err = body.Close()
-		}
-		if err == nil && trailer != nil {
-			_, err = io.WriteString(c, trailer())
-		}
-		if err == nil {
-			_, err = io.WriteString(c, "\r\n")
-		}
+		return trailer(), nil
+	}, func(err error) {
 		if err != nil {
 			s.logger.Warn("a download was cut off", "path", path, "error", err)
 		}
+		s.streams.Add(-1)
+		s.running.Done()
 	})
 }
 

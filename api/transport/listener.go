@@ -1,16 +1,19 @@
 package transport
 
 import (
+	"context"
 	"crypto/tls"
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"leat/api/gate"
 	"leat/api/httperror"
+	"leat/internal/tick"
 )
 
 // How long a connection stays open while the server drains, and after an error response to a request that was not read
@@ -21,9 +24,9 @@ const (
 	lingerTime  = time.Second
 	lingerBytes = 64 << 20
 
-	arrivedGrace  = 5 * time.Millisecond   // to read a request that has arrived
-	answerGrace   = 500 * time.Millisecond // for a response that is being written
-	handshakeTime = 5 * time.Second        // for a client over the limit, including its answer
+	arrivedGrace  = 5 * time.Millisecond // to read a request that has arrived
+	drainPoll     = 5 * time.Millisecond
+	handshakeTime = 5 * time.Second // for a client over the limit, including its answer
 )
 
 // listener accepts client connections for fasthttp. It answers connections over its limit with an error body.
@@ -87,16 +90,15 @@ func (l *listener) drain() {
 	}
 }
 
-// awaitAnswers waits until the connections whose response is being written read again, or are closed. Such a response
-// may not say that the connection closes, so the client may have sent its next request. Once fasthttp has begun to
-// stop, it would not read that.
-func (l *listener) awaitAnswers() {
-	end := time.Now().Add(answerGrace)
-	for _, c := range l.All() {
-		for c.state.Load() == stateAnswering && !c.stream.Load() && !c.over.Load() && time.Now().Before(end) {
-			time.Sleep(time.Millisecond)
+// awaitRequests waits until the drain has closed all connections, or ctx ends. It does not wait for downloads, which
+// may take any time.
+func (l *listener) awaitRequests(ctx context.Context) error {
+	for slices.ContainsFunc(l.All(), func(c *conn) bool { return !c.download.Load() }) {
+		if err := tick.Sleep(ctx, drainPoll); err != nil {
+			return err
 		}
 	}
+	return nil
 }
 
 // revoke ends the streams that the given tokens do not permit. Their clients have the grace time to read the rest.

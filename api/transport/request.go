@@ -47,6 +47,7 @@ type Request struct {
 	isUpload    bool              // the body was the field of a form
 	uploaded    string            // name of the file in that field
 	isWholeForm bool              // see WholeForm
+	isDownload  bool              // see Download
 	secret      bool              // see HideBody
 	audited     []any             // see Administers
 	trailer     func() string     // see SetTrailer

@@ -189,8 +189,8 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	running.Go(func() { s.watchDisk(beside, l) })
 	server := s.app.Server()
 	server.Handler = s.serve
-	server.CloseOnShutdown = true
-	var serveErr error // it matters only if Serve ends by itself
+	server.SecureErrorLogMessage = true // fiber takes an error for a timeout if it quotes a request with that word
+	var serveErr error                  // it matters only if Serve ends by itself
 	served := make(chan struct{})
 	go func() { // both cases below wait for served
 		defer close(served)
@@ -205,17 +205,16 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	case <-ctx.Done():
 	}
 	close(s.stopping)
+	// fasthttp's Shutdown is not used, because it drops a request that is arriving on an idle connection.
 	l.drain()
-	l.awaitAnswers()
+	_ = l.Close()
+	<-served
 	drained, stop := context.WithTimeout(context.Background(), s.limits.Drain)
 	defer stop()
-	err := server.ShutdownWithContext(drained)
-	// If Serve has not started yet, Shutdown did nothing: closing the listener keeps Serve from starting now.
-	_ = l.Close()
+	err := l.awaitRequests(drained)
 	s.cancel()
 	l.closeAll()
 	s.running.Wait()
-	<-served
 	closed, stop := context.WithTimeout(context.Background(), s.limits.Drain)
 	defer stop()
 	waitErr := l.Wait(closed)

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bufio"
+	"io"
 	"math"
 	"net/http"
 	"runtime/debug"
@@ -64,7 +65,7 @@ func (r *Request) Stream(scopes access.Scope, allow func(access.Grants) error, r
 	path := strings.Clone(httperror.Clip(r.http.Path()))
 	s.server.running.Add(1)
 	s.server.streams.Add(1)
-	request.SetBodyStreamWriter(func(w *bufio.Writer) {
+	send := func(w *bufio.Writer) {
 		defer s.server.running.Done()
 		defer s.server.streams.Add(-1)
 		defer func() {
@@ -75,7 +76,16 @@ func (r *Request) Stream(scopes access.Scope, allow func(access.Grants) error, r
 		defer s.memory.Set(0)
 		s.w = w
 		run(s)
-	})
+	}
+	if request.Request.Header.IsHTTP11() {
+		request.SetBodyStreamWriter(send)
+		return nil
+	}
+	r.hijack(func(body io.Writer) (string, error) { // fasthttp would send chunks to HTTP/1.0 too
+		w := bufio.NewWriter(body)
+		send(w)
+		return "", w.Flush()
+	}, func(error) {}) // it is normal that a client leaves a stream
 	return nil
 }
 

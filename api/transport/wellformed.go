@@ -16,8 +16,8 @@ import (
 type bodyConsumed struct{}
 
 // serve handles every request that fasthttp could parse. It refuses ambiguous requests, which HTTP implementations
-// parse differently (request smuggling). It closes a connection whose request was not read to its end, because the rest
-// must not be parsed as another request.
+// parse differently (request smuggling). It closes a connection whose request was not read to its end, because fasthttp
+// would wait for the rest.
 func (s *Server) serve(c *fasthttp.RequestCtx) {
 	connection, _ := c.Conn().(*conn)
 	if connection != nil {
@@ -27,7 +27,7 @@ func (s *Server) serve(c *fasthttp.RequestCtx) {
 		connection.permit.Store(nil)
 		connection.revoked.Store(nil)
 		defer func() {
-			connection.state.Store(stateAnswering) // before looking at Stopping: see listener.awaitAnswers
+			connection.state.Store(stateAnswering)
 			// An anonymous connection is about to be closed, so its client must not send another request on it.
 			if s.Stopping() || !connection.login.done {
 				c.Response.SetConnectionClose()
@@ -69,39 +69,30 @@ func hangUp(c *fasthttp.RequestCtx) {
 	}
 }
 
-// checkHeaders returns an error for headers that HTTP implementations could interpret differently.
+// checkHeaders returns an error for headers that fasthttp accepts, although they are ambiguous.
 func checkHeaders(h *fasthttp.RequestHeader) *fault.Error {
-	var host, length, encoding, authorization int
-	for raw := h.RawHeaders(); len(raw) > 0; {
-		var line []byte
-		line, raw, _ = bytes.Cut(raw, []byte("\n"))
-		line = bytes.TrimSuffix(line, []byte("\r"))
-		if bytes.IndexByte(line, '\r') >= 0 || bytes.IndexByte(line, 0) >= 0 {
-			return malformed("A header contains a carriage return or a null byte")
-		}
+	var lengths, authorizations int
+	for line := range bytes.Lines(h.RawHeaders()) {
 		name, value, _ := bytes.Cut(line, []byte(":"))
+		is := func(header string) bool { return len(name) == len(header) && bytes.EqualFold(name, []byte(header)) }
 		switch {
-		case len(line) > 0 && (line[0] == ' ' || line[0] == '\t'):
+		case line[0] == ' ' || line[0] == '\t':
 			return malformed("A header is folded over several lines, which is not supported")
-		case len(name) == len("Host") && bytes.EqualFold(name, []byte("Host")):
-			host++
-		case len(name) == len("Content-Length") && bytes.EqualFold(name, []byte("Content-Length")):
-			length++
-		case len(name) == len("Authorization") && bytes.EqualFold(name, []byte("Authorization")):
-			authorization++
-		case len(name) == len("Transfer-Encoding") && bytes.EqualFold(name, []byte("Transfer-Encoding")):
-			encoding++
-			if !bytes.EqualFold(bytes.Trim(value, " \t"), []byte("chunked")) {
+		case is("Content-Length"):
+			lengths++
+		case is("Authorization"):
+			authorizations++
+		case is("Transfer-Encoding"):
+			lengths++
+			if !bytes.EqualFold(bytes.TrimSpace(value), []byte("chunked")) {
 				return malformed("Transfer-Encoding has to be chunked")
 			}
 		}
 	}
 	switch {
-	case length > 1 || encoding > 1 || length+encoding > 1:
+	case lengths > 1:
 		return malformed("The length of the body is given twice")
-	case host > 1 || host == 0 && h.IsHTTP11():
-		return malformed("The request needs exactly one Host header")
-	case authorization > 1:
+	case authorizations > 1:
 		return malformed("Authorization is given twice")
 	}
 	return nil
