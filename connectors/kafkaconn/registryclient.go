@@ -17,6 +17,7 @@ import (
 
 	"leat/codecs/registry"
 	"leat/internal/fault"
+	"leat/internal/redirect"
 )
 
 const (
@@ -66,7 +67,10 @@ func newRegistryClient(a *address, shared *tokenSource, dial Dialer) (*registryC
 	if err := c.setLogin(a, shared, dial); err != nil {
 		return nil, err
 	}
-	httpClient := &http.Client{Transport: observedResponses{t.forHTTP(), &c.quota}}
+	httpClient := &http.Client{
+		Transport:     observedResponses{t.forHTTP(), &c.quota},
+		CheckRedirect: redirect.Follow("Accept", "Content-Type", "User-Agent"),
+	}
 	for _, host := range a.hosts {
 		h := registryHost{url: a.scheme + "://" + host + a.path}
 		options := []sr.ClientOpt{sr.URLs(h.url), sr.HTTPClient(httpClient), sr.UserAgent("leat"), sr.PreReq(c.addHeaders)}

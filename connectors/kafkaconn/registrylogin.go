@@ -63,8 +63,7 @@ func registryRedactor(a *address) *strings.Replacer {
 // bearerKey is the key of a request's token in its context.
 type bearerKey struct{}
 
-// addHeaders completes a request of package sr. Unlike a RoundTripper, it is not called for redirections, which might
-// take the token to another server.
+// addHeaders completes a request of package sr. A RoundTripper would add the headers after a redirect to another host.
 func (c *registryClient) addHeaders(request *http.Request) error {
 	for name, value := range c.headers {
 		request.Header.Set(name, value)

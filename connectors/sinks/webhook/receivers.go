@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"leat/internal/redirect"
 )
 
 // Receivers is the list of hosts to which webhooks may connect, with the HTTP client for them.
@@ -43,7 +45,6 @@ const localhost = "localhost"
 const (
 	webhookTimeout = 10 * time.Second
 	connectTimeout = 3 * time.Second
-	maxRedirects   = 5
 	maxAnswerBytes = 64 << 10 // maximum size of a response that is read so that its connection can be reused
 )
 
@@ -223,25 +224,9 @@ func public(a netip.Addr) bool {
 // checkRedirect follows redirects that keep the rows. The address is checked as for any request. Only the first host
 // gets the headers of the query, which may have a password.
 func checkRedirect(next *http.Request, via []*http.Request) error {
-	last := via[len(via)-1]
-	switch {
-	case next.Method != http.MethodPost:
+	if next.Method != http.MethodPost {
 		return errors.New("the receiver's redirect would drop the rows: it has to redirect with 307 or 308")
-	case len(via) > maxRedirects:
-		return fmt.Errorf("the receiver redirects more than %d times", maxRedirects)
-	case last.URL.Scheme == "https" && next.URL.Scheme != "https":
-		return errors.New("the receiver redirects from https to " + next.URL.Scheme)
 	}
-	next.Header.Del("Referer")                              // the path of a webhook may be a secret
-	if !strings.EqualFold(next.URL.Host, via[0].URL.Host) { // each redirect begins with all headers of the first request
-		for name := range next.Header {
-			switch name {
-			case headerContentType, headerAgent, headerKey, headerSignature, headerStandardID, headerStandardTime,
-				headerStandardSignature:
-			default:
-				next.Header.Del(name)
-			}
-		}
-	}
-	return nil
+	return redirect.Follow(headerContentType, headerAgent, headerKey, headerSignature, headerStandardID,
+		headerStandardTime, headerStandardSignature)(next, via)
 }
