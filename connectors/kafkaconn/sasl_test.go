@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/internal/renewal"
 	"leat/internal/simnet"
 	"leat/internal/testenv"
 )
@@ -63,6 +64,7 @@ func (s *oauthScene) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "[]")
 		return
 	}
+	time.Sleep(s.variant.delay)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.requests++
@@ -87,9 +89,10 @@ func (s *oauthScene) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // oauthVariant says how a scene differs from the usual one.
 type oauthVariant struct {
-	ownClient   bool // the registry has its own client
-	noChallenge bool // the broker refuses a token with an error
-	plainText   bool // the token endpoint labels its JSON as text
+	ownClient   bool          // the registry has its own client
+	noChallenge bool          // the broker refuses a token with an error
+	plainText   bool          // the token endpoint labels its JSON as text
+	delay       time.Duration // of each answer of the token endpoint
 }
 
 func newOAuthScene(t *testing.T, v oauthVariant) *oauthScene {
@@ -161,17 +164,41 @@ func TestTokensAreRenewed(t *testing.T) {
 						t.Errorf("the token endpoint has got %d requests in an outage", s.requests)
 					}
 				})
-				expect(tokenPause, 3)
+				expect(renewal.Pause, 3)
 
 				s.locked(func() { s.oldest = 4 })
 				wantError(t, use(), `refuses the token of the client "leat"`)
-				expect(tokenPause, 4)
+				expect(renewal.Pause, 4)
 				if c.registry {
 					_, err := s.Registry().Schema(t.Context(), 1, "")
 					wantError(t, err, "500: Bearer xxxxx")
 				}
 			})
 		})
+	}
+}
+
+// TestSlowTokenEndpoint: a token that comes too late for one login serves a later one.
+func TestSlowTokenEndpoint(t *testing.T) {
+	for _, delay := range []time.Duration{5 * time.Second, 30 * time.Second} {
+		for name, use := range map[string]func(*testing.T, *oauthScene) error{
+			"broker": func(t *testing.T, s *oauthScene) error {
+				_, err := s.Check(t.Context())
+				return err
+			},
+			"registry": func(t *testing.T, s *oauthScene) error { return s.Registry().Ping(t.Context()) },
+		} {
+			testenv.VirtualTime(t, func(t *testing.T) {
+				s := newOAuthScene(t, oauthVariant{delay: delay})
+				if delay > loginTimeout {
+					wantError(t, use(t, s), "/token has not answered yet")
+					time.Sleep(delay)
+				}
+				if err := use(t, s); err != nil {
+					t.Errorf("%s, with a delay of %v: %v", name, delay, err)
+				}
+			})
+		}
 	}
 }
 

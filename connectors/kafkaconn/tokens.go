@@ -10,20 +10,20 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
 	"leat/internal/fault"
+	"leat/internal/redirect"
+	"leat/internal/renewal"
 )
 
 const (
-	// loginTimeout limits the search for a token or for keys. It is below probeTimeout, so that errors name the cause.
-	loginTimeout = 4 * time.Second
-	// tokenPause is the least time between two requests to a token endpoint after a failure or a refused token.
-	tokenPause = 2 * time.Second
+	// loginTimeout limits the wait of one caller for a token or for keys; their request goes on for later callers. It is
+	// below probeTimeout, so that errors name the cause.
+	loginTimeout = probeTimeout - time.Second
 	// assumedLifetime applies to a token without expires_in.
 	assumedLifetime = time.Minute
 )
@@ -42,13 +42,7 @@ type tokenSource struct {
 	transport transport
 	client    *http.Client
 	redactor  *strings.Replacer
-	refused   atomic.Pointer[string] // the last token that a server has refused
-
-	turn             chan struct{} // has an element while the fields below are in use
-	token            string
-	renewAt, expires time.Time
-	askedAt          time.Time // when the last request ended
-	failure          error     // of that request
+	tokens    *renewal.Cache[string]
 }
 
 func newTokenSource(a *address, dial Dialer) (*tokenSource, error) {
@@ -69,19 +63,15 @@ func newTokenSource(a *address, dial Dialer) (*tokenSource, error) {
 		},
 		endpoint:  u.Scheme + "://" + u.Host + u.Path,
 		transport: transport{dial: dial, useTLS: u.Scheme == "https", ca: a.options["token_ca"], caOption: "token_ca"},
-		turn:      make(chan struct{}, 1),
 	}
+	s.tokens = renewal.New(s.fetch)
 	if audience := a.options["audience"]; audience != "" {
 		s.config.EndpointParams = url.Values{"audience": {audience}}
 	}
 	escaped := url.QueryEscape(a.password)
 	basic := base64.StdEncoding.EncodeToString([]byte(url.QueryEscape(a.user) + ":" + escaped))
 	s.redactor = strings.NewReplacer(basic, redacted, escaped, redacted, a.password, redacted)
-	s.client = &http.Client{
-		Transport: textAsJSON{s.transport.forHTTP()},
-		// A redirection could take the secret to another server.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	s.client = &http.Client{Transport: textAsJSON{s.transport.forHTTP()}, CheckRedirect: redirect.Never}
 	_, err = s.transport.loadTLS()
 	return s, err
 }
@@ -98,51 +88,36 @@ func (t textAsJSON) RoundTrip(request *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-// get returns a token. It asks for a new one after four fifths of the lifetime, and keeps the old one while that fails.
+// get returns a valid token.
 func (s *tokenSource) get(ctx context.Context) (string, error) {
-	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
-	case <-ctx.Done():
-		return "", s.errorf("has not answered yet")
+	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
+	defer cancel()
+	token, err := s.tokens.Get(ctx)
+	if errors.Is(err, renewal.ErrPending) {
+		err = s.errorf("%v", err)
 	}
-	refused, rested := s.refused.Load(), time.Since(s.askedAt) >= tokenPause
-	due := !time.Now().Before(s.renewAt)
-	if due && s.failure == nil || rested && (due || refused != nil && *refused == s.token) {
-		err := s.renew(ctx)
-		if !errors.Is(ctx.Err(), context.Canceled) { // others must not inherit a cancellation
-			s.failure, s.askedAt = err, time.Now()
-		} else if err != nil {
-			return "", err
-		}
-	}
-	if s.failure != nil && !time.Now().Before(s.expires) {
-		return "", s.failure
-	}
-	return s.token, nil
+	return token, err
 }
 
 // discard replaces a token that a server has refused, for example because its signing key has been withdrawn.
-func (s *tokenSource) discard(token string) { s.refused.Store(&token) }
+func (s *tokenSource) discard(token string) {
+	s.tokens.Refuse(func(current string) bool { return current == token })
+}
 
-func (s *tokenSource) renew(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, oauth2.HTTPClient, s.client), loginTimeout)
-	defer cancel()
+func (s *tokenSource) fetch(ctx context.Context) (none renewal.Lease[string], _ error) {
 	began := time.Now()
-	token, err := s.config.Token(ctx)
+	token, err := s.config.Token(context.WithValue(ctx, oauth2.HTTPClient, s.client))
 	if err != nil {
-		return s.explain(err)
+		return none, s.explain(err)
 	}
 	if !validToken.MatchString(token.AccessToken) {
-		return s.errorf("has sent an access_token with invalid characters")
+		return none, s.errorf("has sent an access_token with invalid characters")
 	}
 	lifetime := assumedLifetime
 	if !token.Expiry.IsZero() {
 		lifetime = time.Until(token.Expiry)
 	}
-	s.token, s.renewAt, s.expires = token.AccessToken, began.Add(lifetime/5*4), began.Add(lifetime)
-	s.refused.Store(nil)
-	return nil
+	return renewal.Until(token.AccessToken, began.Add(lifetime)), nil
 }
 
 // explain quotes only the fields of an OAuth error, because another body may repeat the request or have a token.

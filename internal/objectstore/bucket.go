@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
@@ -29,6 +31,7 @@ type bucket struct {
 	name     string
 	prefix   string // "", or it ends with a slash
 	endpoint *url.URL
+	keys     *KeySource
 	options  minio.Options                  // without the region
 	client   atomic.Pointer[regionalClient] // use it through call
 	// encryption goes with the request that begins an upload. S3 refuses it with all others.
@@ -67,9 +70,10 @@ func newBucket(address string, getenv func(string) string) (*bucket, error) {
 		}
 	}
 	b.endpoint = &url.URL{Scheme: s.endpoint.Scheme, Host: s.endpoint.Host}
+	b.keys = newKeySource("S3", getenv, transport)
 	b.options = minio.Options{
-		Creds: s.credentials, Secure: secure, BucketLookup: s.addressing,
-		Transport: wholeAnswers{transport}, MaxRetries: attempts,
+		Creds: credentials.New(signing{b.keys}), Secure: secure, BucketLookup: s.addressing,
+		Transport: genuineAnswers{wholeAnswers{transport}}, MaxRetries: attempts,
 	}
 	client, err := b.clientFor(s.region)
 	b.client.Store(client)
@@ -91,7 +95,7 @@ func (b *bucket) explain(err error) error {
 	case minio.NoSuchBucket:
 		return fmt.Errorf("%s has no bucket %q: create it", b.endpoint, b.name)
 	case minio.AccessDenied, minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch, "ExpiredToken":
-		b.options.Creds.Expire() // their file may have changed
+		b.keys.refuse()
 		return fmt.Errorf("%w: check the credentials for %s and their rights (%w)",
 			fs.ErrPermission, b.endpoint, err)
 	}
@@ -128,8 +132,17 @@ func (b *bucket) stat(ctx context.Context, key string) (info minio.ObjectInfo, e
 
 func (b *bucket) delete(ctx context.Context, name string) error {
 	return b.explain(b.call(ctx, func(c *minio.Core) error {
-		return c.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+		return ignoreGone(c.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
 	}))
+}
+
+// ignoreGone returns nil for the error of deleting something that does not exist. For an object, S3 reports a success,
+// but Google Cloud Storage does not.
+func ignoreGone(err error) error {
+	if code := minio.ToErrorResponse(err).Code; code == minio.NoSuchKey || code == minio.NoSuchUpload {
+		return nil
+	}
+	return err
 }
 
 func (b *bucket) deleteUnfinished(ctx context.Context, prefix string, before time.Time) error {
@@ -141,9 +154,7 @@ func (b *bucket) deleteUnfinished(ctx context.Context, prefix string, before tim
 			if err == nil && !upload.Initiated.After(before) {
 				err = c.AbortMultipartUpload(ctx, b.name, upload.Key, upload.UploadID)
 			}
-			if failed == nil && minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
-				failed = err
-			}
+			failed = cmp.Or(failed, ignoreGone(err))
 		}
 		return failed
 	}))

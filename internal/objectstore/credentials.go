@@ -14,37 +14,11 @@ import (
 	"leat/internal/usertext"
 )
 
-// keyProvider gets credentials. They never expire if their Expiration is zero.
+// keyProvider gets credentials. They never expire if their Expiration is zero or rereadEachTime.
 type keyProvider func(*credentials.CredContext) (credentials.Value, error)
 
-// renewing is a credentials.Provider that reads the files again whenever its credentials have expired.
-type renewing struct {
-	credentials.Expiry
-	service string // for messages
-	getenv  func(string) string
-	forever bool
-}
-
-func (r *renewing) IsExpired() bool { return !r.forever && r.Expiry.IsExpired() }
-
-func (r *renewing) Retrieve() (credentials.Value, error) { return r.RetrieveWithCredContext(nil) }
-
-func (r *renewing) RetrieveWithCredContext(cc *credentials.CredContext) (v credentials.Value, err error) {
-	e, err := readEnvironment(r.getenv)
-	if err != nil {
-		return v, err
-	}
-	provider, err := e.findCredentials(r.service)
-	if err != nil {
-		return v, err
-	}
-	if v, err = provider(cc); err != nil {
-		return v, err
-	}
-	r.forever = v.Expiration.IsZero()
-	r.SetExpiration(v.Expiration, credentials.DefaultExpiryWindow)
-	return v, nil
-}
+// rereadEachTime is the Expiration of the keys in a file, so that a change of it takes effect at once.
+var rereadEachTime = time.Unix(1, 0)
 
 // findCredentials returns the first provider that is configured. It does not call it.
 func (e *environment) findCredentials(service string) (keyProvider, error) {
@@ -97,14 +71,14 @@ func exportAdvice(profile string) string {
 	return "select another profile that has credential_process = aws configure export-credentials --profile " + profile
 }
 
-// fixedKeys returns a provider of these keys. Those of a file expire at once, so that a change of it takes effect.
+// fixedKeys returns a provider of these keys.
 func fixedKeys(id, secret, token string, ofFile bool) keyProvider {
 	return func(*credentials.CredContext) (credentials.Value, error) {
 		v := credentials.Value{
 			AccessKeyID: id, SecretAccessKey: secret, SessionToken: token, SignerType: credentials.SignatureV4,
 		}
 		if ofFile {
-			v.Expiration = time.Unix(1, 0)
+			v.Expiration = rereadEachTime
 		}
 		return v, nil
 	}

@@ -18,10 +18,8 @@ import (
 // processKeys returns a provider that runs the command of credential_process. No shell is involved.
 func processKeys(command, home string) keyProvider {
 	return func(cc *credentials.CredContext) (v credentials.Value, err error) {
-		ctx, cancel := context.WithTimeout(contextOf(cc), patience)
-		defer cancel()
 		words := splitCommand(command)
-		program := exec.CommandContext(ctx, usertext.Path(words[0], home), words[1:]...)
+		program := exec.CommandContext(contextOf(cc), usertext.Path(words[0], home), words[1:]...)
 		program.WaitDelay = time.Second // a child of the program, such as an agent, may keep its output open
 		out, err := program.Output()
 		if exit, ok := errors.AsType[*exec.ExitError](err); ok {

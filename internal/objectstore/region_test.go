@@ -38,6 +38,7 @@ type farStore struct {
 	redirection
 	uploads         lossyStore
 	refused, served atomic.Int64
+	written         atomic.Bool
 }
 
 func (s *farStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -51,6 +52,9 @@ func (s *farStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodDelete:
 		w.WriteHeader(http.StatusNoContent)
 	case r.Method == http.MethodPut || r.Method == http.MethodPost:
+		s.written.Store(true)
+		s.uploads.ServeHTTP(w, r)
+	case r.Method == http.MethodHead && s.written.Load():
 		s.uploads.ServeHTTP(w, r)
 	case query.Has("list-type"):
 		fmt.Fprint(w, "<ListBucketResult><Contents><Key>x</Key></Contents></ListBucketResult>")

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"leat/internal/usertext"
@@ -16,13 +15,12 @@ import (
 
 // settings say how to reach S3.
 type settings struct {
-	endpoint    *url.URL
-	region      string // "" = ask the store
-	addressing  minio.BucketLookupType
-	credentials *credentials.Credentials
-	caBundle    string // a file, "" = the certificates of the system
-	encryption  encrypt.ServerSide
-	warnings    []string
+	endpoint   *url.URL
+	region     string // "" = ask the store
+	addressing minio.BucketLookupType
+	caBundle   string // a file, "" = the certificates of the system
+	encryption encrypt.ServerSide
+	warnings   []string
 }
 
 // Warnings returns a sentence for each setting of the AWS tools that is present but not used for S3. It is empty if the
@@ -54,7 +52,7 @@ func readSettings(getenv func(string) string) (s settings, err error) {
 	if _, err := e.findCredentials("S3"); err != nil {
 		return s, err
 	}
-	s.credentials, s.warnings = credentials.New(&renewing{service: "S3", getenv: getenv}), e.warnings
+	s.warnings = e.warnings
 	return s, nil
 }
 

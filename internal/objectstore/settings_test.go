@@ -212,11 +212,11 @@ func describeSettings(t *testing.T, variables map[string]string, sts string) str
 	if address, _ := e.stsEndpoint(); address != sts {
 		return "the endpoint of STS is " + address
 	}
-	value, err := s.credentials.GetWithContext(nil)
+	value, err := newKeySource("S3", getenv, http.DefaultTransport).Keys(t.Context())
 	if err != nil {
 		return err.Error()
 	}
-	return fmt.Sprint(s.endpoint, " ", s.region, " ", value.AccessKeyID, " ", strings.Join(s.warnings, "; "))
+	return fmt.Sprint(s.endpoint, " ", s.region, " ", value.ID, " ", strings.Join(s.warnings, "; "))
 }
 
 func TestEndpointOfSTS(t *testing.T) {

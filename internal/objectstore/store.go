@@ -143,8 +143,10 @@ func validPrefix(prefix string) bool {
 	return prefix == "" || validName(strings.TrimSuffix(prefix, "/"))
 }
 
-// Put stores what write writes as a file, or replaces the file. The file is durable when Put returns. If write fails,
-// nothing changes, and the error wraps that of write. If the file may exceed 78 GiB, write has to call Expect first.
+// Put stores what write writes as a file, or replaces the file. It succeeds only if the file is durable, and a bucket
+// has shown it in answer to another request. If write fails, nothing changes, and the error wraps that of write. If the
+// file may exceed 78 GiB, write has to call Expect first.
+//
 // Put needs about 8 MiB of memory, and a thousandth of the size at most for a very large file.
 func (s *Store) Put(ctx context.Context, name string, write func(io.Writer) error) error {
 	return s.do("write", name, validName(name), func() error { return s.backend.put(ctx, name, write) })

@@ -56,6 +56,7 @@ func partBytesFor(size int64) int {
 func (b *bucket) put(ctx context.Context, name string, write func(io.Writer) error) error {
 	u := &upload{bucket: b, ctx: ctx, key: b.prefix + name, partBytes: minPartBytes}
 	err := write(u)
+	size := u.size + int64(len(u.buffer))
 	if u.err != nil { // write may have wrapped or dropped it
 		err = u.err
 	}
@@ -68,7 +69,38 @@ func (b *bucket) put(ctx context.Context, name string, write func(io.Writer) err
 		// If this fails, DeleteUnfinished frees the parts.
 		_ = b.call(aborting, func(c *minio.Core) error { return c.AbortMultipartUpload(aborting, b.name, u.key, u.id) })
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return b.confirm(ctx, u.key, size)
+}
+
+// confirm returns nil if the store shows an object with a size. The answer to an upload is no proof, because it may
+// come from a proxy. The error is never fs.ErrNotExist, which callers take for the answer of a working store.
+func (b *bucket) confirm(ctx context.Context, key string, size int64) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if info, err := b.stat(ctx, key); err == nil && info.Size == size {
+		return nil
+	}
+	// The credentials may not allow reading, and a cache may have an old answer or omit the length.
+	found := false
+	err := b.call(ctx, func(c *minio.Core) error {
+		for first := range c.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: key, MaxKeys: 1}) {
+			found = first.Key == key && first.Size == size
+			return first.Err
+		}
+		return nil
+	})
+	switch {
+	case found:
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err != nil:
+		return fmt.Errorf("the upload cannot be confirmed: %v", b.explain(err))
+	}
+	return fmt.Errorf("%s has accepted the upload, but does not have its %d bytes", b.endpoint, size)
 }
 
 func (u *upload) Write(p []byte) (written int, _ error) {

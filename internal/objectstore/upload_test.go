@@ -69,7 +69,10 @@ func (s *lossyStore) carryOut(r *http.Request, size int64) (call string, status 
 		return "complete", http.StatusNotFound, "<Error><Code>NoSuchUpload</Code></Error>"
 	}
 	s.joined = s.parts
-	s.size, s.version, s.parts = s.parts["1"]+s.parts["2"], s.version+1, nil
+	s.size, s.version, s.parts = 0, s.version+1, nil
+	for _, part := range s.joined {
+		s.size += part
+	}
 	return "complete", http.StatusOK, "<CompleteMultipartUploadResult><Bucket>lake</Bucket></CompleteMultipartUploadResult>"
 }
 
