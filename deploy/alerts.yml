@@ -140,6 +140,15 @@ groups:
           summary: An object with old records of cluster {{ $labels.cluster }} is missing or damaged.
           description: '"leat doctor" or the log names it. See docs/operations/tiering.md, "Lost objects".'
 
+      - alert: LeatSweepFails
+        # A sweep that finds foreign objects finishes, but deletes nothing either.
+        expr: max by (cluster) (leat_tier_sweep_failing) == 1 or max by (cluster) (leat_tier_foreign_objects) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Cluster {{ $labels.cluster }} cannot delete expired objects, so deleted records stay in the object store.
+          description: '"leat doctor" has the reason. See docs/operations/tiering.md, "When objects are deleted".'
+
   - name: leat-transactions
     rules:
       - alert: LeatManyAbortedRanges

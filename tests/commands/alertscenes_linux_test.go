@@ -35,7 +35,9 @@ var alertScenes = []alertScene{
 	{"a lone node", playLoneNode, []string{
 		"LeatBackupIsOld", "LeatRecordsAreDamaged", "LeatNodeIsDown", "LeatClusterIsGone",
 	}},
-	{"an object store", playObjectStore, []string{"LeatObjectIsLost", "LeatObjectStoreIsDown", "LeatRecordsDoNotMove"}},
+	{"an object store", playObjectStore, []string{
+		"LeatObjectIsLost", "LeatObjectStoreIsDown", "LeatRecordsDoNotMove", "LeatSweepFails",
+	}},
 	{"restarts", playRestarts, []string{"LeatNodeKeepsRestarting"}},
 	{"a wrong clock", playWrongClock, []string{"LeatClockIsWrong"}},
 	{"old certificates", playOldCertificates, []string{"LeatCertificateExpires", "LeatReloadIsRefused"}},
@@ -197,7 +199,7 @@ func playObjectStore(s *alertStage) {
 	s.fires(nil, "LeatObjectIsLost")
 	s.check(os.Rename(place, place+".unmounted"))
 	move("second")
-	s.fires(nil, "LeatObjectStoreIsDown"+instance(n.URL), "LeatRecordsDoNotMove"+instance(n.URL))
+	s.fires(nil, "LeatObjectStoreIsDown"+instance(n.URL), "LeatRecordsDoNotMove"+instance(n.URL), "LeatSweepFails")
 }
 
 func playRestarts(s *alertStage) {
