@@ -32,6 +32,9 @@ func readTierChange(o *transport.Object) (c tierChange, err error) {
 			c.names = append(c.names, name)
 		}
 	}
+	if o.Has("tier") { // it would override the new value
+		c.names = append(c.names, tiersettings.CopyDisabled)
+	}
 	return c, nil
 }
 

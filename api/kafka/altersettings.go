@@ -86,12 +86,8 @@ func (e *editor) apply(c change) error {
 		return e.set(s, *c.value)
 	case s.kind == wordList:
 		return e.changeList(s, c)
-	case c.op == kmsg.IncrementalAlterConfigOpAppend: // Kafka refuses both, but release 0.3 accepted them
-		e.warnings[s.name] = "it is not a list, so APPEND has replaced its value"
-		return e.set(s, *c.value)
 	}
-	e.warnings[s.name] = "it is not a list, so SUBTRACT has left it as it is"
-	return nil
+	return errors.New("it is not a list, so APPEND and SUBTRACT do not apply")
 }
 
 // changeList appends items to a list or subtracts them. A topic without the setting begins with the default.
@@ -145,9 +141,6 @@ func (e *editor) set(s *setting, value string) error {
 	tiersettings.SetNamed(e.topic, s.name, value)
 	if s.name == tiersettings.Tier && value == "true" && !e.hasStore {
 		e.warnings[s.name] = "records stay on the disks, because the node was started without --tier-to"
-	}
-	if s.name == copyDisabled && value == "true" && e.hasStore {
-		e.warnings[s.name] = "it has no effect: to keep new records on the disks, set " + tiersettings.Tier + " to false"
 	}
 	if s.name == largestBatch && e.topic.Named.Number(largestBatch, 0) > int64(e.recordBytes+batchOverhead) {
 		e.warnings[s.name] = fmt.Sprintf("a record cannot have more than the %d bytes of --max-record-bytes", e.recordBytes)
@@ -220,7 +213,11 @@ func (r *call) changeSettings(
 	}
 	var warnings map[string]string
 	err := r.server.config.Node.ChangeSettings(ctx, topic, bus.AnyPartition, func(own *bus.TopicSettings) (err error) {
-		if warnings, err = r.server.edit(own, changes); err != nil || !validateOnly {
+		asked := asksToDeleteObjects(own)
+		if warnings, err = r.server.edit(own, changes); err == nil && !asked && asksToDeleteObjects(own) {
+			err = r.checkNoObjects(ctx, topic)
+		}
+		if err != nil || !validateOnly {
 			return err
 		}
 		if t, _ := r.server.config.Node.Topic(topic); t.Owned && own.Retention.Cleanup != bus.CleanupCompact {
@@ -238,4 +235,26 @@ func (r *call) changeSettings(
 		r.server.warnAbout(topic, warnings)
 	}
 	return err
+}
+
+// asksToDeleteObjects reports whether Kafka would delete the remote records of a topic with these settings.
+func asksToDeleteObjects(s *bus.TopicSettings) bool {
+	return s.Named[deleteOnDisable] == "true" && (s.Named[tiersettings.Tier] == "false" || s.Tiering.Tier == bus.Off)
+}
+
+// checkNoObjects refuses deleteOnDisable if a topic has records in the object store, because they would stay.
+func (r *call) checkNoObjects(ctx context.Context, topic string) error {
+	t, _ := r.server.config.Node.Topic(topic)
+	for partition := range t.Partitions {
+		p, err := r.server.config.Node.LatestPartition(ctx, topic, partition)
+		if err != nil {
+			return err
+		}
+		if p.TieredBytes > 0 {
+			return refuse(kerr.InvalidConfig.Code, "%s does not delete the records in the object store. Set %s=true, and "+
+				"delete them first with DeleteRecords: in partition %d, those before offset %d",
+				deleteOnDisable, tiersettings.CopyDisabled, partition, p.Local)
+		}
+	}
+	return nil
 }

@@ -69,7 +69,6 @@ func TestCompressionType(t *testing.T) {
 		{false, nil, "producer", []byte{0, 1, 2}},
 		{false, new("uncompressed"), "uncompressed", []byte{0}},
 		{false, new("gzip"), "gzip", []byte{0, 1}},
-		{false, new("unknown"), "unknown", []byte{0, 1, 2}},
 		{true, nil, "uncompressed", []byte{0}},
 		{true, new("producer"), "producer", []byte{0, 1, 2}},
 	} {

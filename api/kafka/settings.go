@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -19,8 +20,8 @@ type setting struct {
 	nodeName string // of the broker's setting that is its default in Kafka, "" if there is none
 	kind     kmsg.ConfigType
 	usual    string // what Leat does for a topic without the setting, in Kafka's terms; "" for a number = not listed
-	// check returns the reason why a value is refused. Without it, a value of the wrong type only causes a warning,
-	// because release 0.3 accepted it.
+	// check returns the reason why a value is refused. Each setting that has an effect needs it or field. Without both,
+	// a value of the wrong type only causes a warning.
 	check func(value string) error
 	// field is set for the settings that are stored in the retention policy, which HTTP changes too.
 	field *policyField
@@ -52,8 +53,8 @@ const (
 	asRetention = "-2" // Kafka's default for the local limits
 )
 
-// copyDisabled is how Kafka stops moving the records of a topic to its remote storage.
-const copyDisabled = "remote.log.copy.disable"
+// deleteOnDisable makes Kafka delete the remote records of a topic when tiersettings.Tier becomes false.
+const deleteOnDisable = "remote.log.delete.on.disable"
 
 // topicSettings lists the topic settings of Kafka 4.1, and those that Kafka 4.0 has removed.
 func topicSettings(limits Limits, hasStore bool) []setting {
@@ -70,18 +71,20 @@ func topicSettings(limits Limits, hasStore bool) []setting {
 		{"retention.ms", "log.retention.ms", long, "-1", nil, ttl},
 		{"retention.bytes", "log.retention.bytes", long, "-1", nil, size},
 		{"delete.retention.ms", "log.cleaner.delete.retention.ms", long, day, nil, deletions},
-		{bus.MinCompactionLag, "log.cleaner.min.compaction.lag.ms", long, "0", nil, nil},
-		{bus.MaxCompactionLag, "log.cleaner.max.compaction.lag.ms", long, unlimited, nil, nil},
-		{largestBatch, "message.max.bytes", whole, strconv.Itoa(limits.RecordBytes), checkWhole, nil},
-		{compressionType, compressionType, word, asProduced, nil, nil},
-		{leastReplicas, leastReplicas, whole, "1", nil, nil},
+		{bus.MinCompactionLag, "log.cleaner.min.compaction.lag.ms", long, "0", atLeast(0), nil},
+		{bus.MaxCompactionLag, "log.cleaner.max.compaction.lag.ms", long, unlimited, atLeast(0), nil},
+		{largestBatch, "message.max.bytes", whole, strconv.Itoa(limits.RecordBytes), atLeast(0), nil},
+		{compressionType, compressionType, word, asProduced, checkCompressionType, nil},
+		{leastReplicas, leastReplicas, whole, "1", atLeast(1), nil},
 		{timestampType, "log." + timestampType, word, createTime, checkTimestampType, nil},
-		{timestampBefore, "log." + timestampBefore, long, unlimited, nil, nil},
-		{timestampAfter, "log." + timestampAfter, long, unlimited, nil, nil},
-		{timestampApart, "", long, unlimited, nil, nil},
+		{timestampBefore, "log." + timestampBefore, long, unlimited, atLeast(0), nil},
+		{timestampAfter, "log." + timestampAfter, long, unlimited, atLeast(0), nil},
+		{timestampApart, "", long, unlimited, atLeast(0), nil},
 		{tiersettings.Tier, "", truth, strconv.FormatBool(hasStore), checkTruth, nil},
-		{tiersettings.LocalBytes, "log." + tiersettings.LocalBytes, long, asRetention, nil, nil},
-		{tiersettings.LocalMs, "log." + tiersettings.LocalMs, long, localMs, nil, nil},
+		{tiersettings.LocalBytes, "log." + tiersettings.LocalBytes, long, asRetention, atLeast(-2), nil},
+		{tiersettings.LocalMs, "log." + tiersettings.LocalMs, long, localMs, atLeast(-2), nil},
+		{tiersettings.CopyDisabled, "", truth, "false", checkTruth, nil},
+		{deleteOnDisable, "", truth, "false", checkTruth, nil},
 	}, storageSettings()...)
 }
 
@@ -103,8 +106,6 @@ func storageSettings() []setting {
 		{"message.format.version", "", word, "3.0-IV1", nil, nil},
 		{"min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio", fraction, "0.5", nil, nil},
 		{"preallocate", "log.preallocate", truth, "false", nil, nil},
-		{copyDisabled, "", truth, "false", checkTruth, nil},
-		{"remote.log.delete.on.disable", "", truth, "false", checkTruth, nil},
 		{"segment.bytes", "log.segment.bytes", whole, "67108864", nil, nil},
 		{"segment.index.bytes", "log.index.size.max.bytes", whole, "10485760", nil, nil},
 		{"segment.jitter.ms", "log.roll.jitter.ms", long, "0", nil, nil},
@@ -142,9 +143,6 @@ func (s *setting) normalize(value string) string {
 
 // checkType returns an error if a value does not have the type of the setting.
 func (s *setting) checkType(value string) error {
-	if s.name == compressionType {
-		return checkCompressionType(value)
-	}
 	switch s.kind {
 	case whole, long:
 		return checkWhole(value)
@@ -172,6 +170,15 @@ func checkWhole(value string) error {
 		return errors.New("it is a whole number")
 	}
 	return nil
+}
+
+func atLeast(least int64) func(string) error {
+	return func(value string) error {
+		if n, err := strconv.ParseInt(value, 10, 64); err != nil || n < least {
+			return fmt.Errorf("it is a whole number of at least %d", least)
+		}
+		return nil
+	}
 }
 
 func checkTruth(value string) error {

@@ -47,8 +47,8 @@ func decodeTierPolicies(docs []bus.Doc) TierPolicies {
 
 // mentionsTiering saves decoding the named settings of most topics every second.
 func mentionsTiering(named []byte) bool {
-	return slices.ContainsFunc([]string{tiersettings.LocalMs, tiersettings.LocalBytes, tiersettings.Tier},
-		func(name string) bool { return bytes.Contains(named, []byte(name)) })
+	names := []string{tiersettings.LocalMs, tiersettings.LocalBytes, tiersettings.Tier, tiersettings.CopyDisabled}
+	return slices.ContainsFunc(names, func(name string) bool { return bytes.Contains(named, []byte(name)) })
 }
 
 // Tiering returns the settings for the object store that a topic or one of its partitions has or inherits.

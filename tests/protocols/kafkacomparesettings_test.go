@@ -178,6 +178,10 @@ func compareSettingChanges(c *conversation) {
 		{"SET message.timestamp.type=Now", invalid, "preallocate=true"},
 		{"SET max.message.bytes=many", invalid, "preallocate=true"},
 		{"SET remote.storage.enable=maybe", invalid, "preallocate=true"},
+		{"SET min.compaction.lag.ms=1d", invalid, "preallocate=true"},
+		{"SET local.retention.ms=-3", invalid, "preallocate=true"},
+		{"APPEND retention.ms=5000", invalid, "preallocate=true"},
+		{"SUBTRACT retention.ms=1", invalid, "preallocate=true"},
 		{"REPLACE compression.zstd.level=high", invalid, "preallocate=true"},
 	} {
 		c.expect(step.changes, c.alterSettings(topic, step.changes), step.answer)
@@ -254,7 +258,7 @@ func compareToleratedSettings(c *conversation) {
 	c.differs("--max-record-bytes", "a record of 2 MB", c.produce(large, batchOf(strings.Repeat("x", 2_000_000))))
 	c.differs("Kafka's storage", "the default of segment.bytes",
 		*c.describeSettings(kmsg.ConfigResourceTypeTopic, large)["segment.bytes"].Value)
-	for _, change := range []string{"SET segment.ms=soon", "SET segment.bytes=1", "APPEND retention.ms=5000", "SUBTRACT retention.ms=1"} {
+	for _, change := range []string{"SET segment.ms=soon", "SET segment.bytes=1"} {
 		c.differs("only cause a warning", change, c.alterSettings(large, change))
 	}
 }

@@ -16,6 +16,8 @@ const (
 	LocalMs    = "local.retention.ms"
 	LocalBytes = "local.retention.bytes"
 	Tier       = "remote.storage.enable"
+	// CopyDisabled has no field. While it is true, it overrides Tier in both forms.
+	CopyDisabled = "remote.log.copy.disable"
 )
 
 // Of returns what a topic itself sets, in either form.
@@ -27,7 +29,11 @@ func Of(s bus.TopicSettings) bus.Tiering {
 	case "false":
 		named.Tier = bus.Off
 	}
-	return Inherit(s.Tiering, named)
+	own := Inherit(s.Tiering, named)
+	if s.Named[CopyDisabled] == "true" {
+		own.Tier = bus.Off
+	}
+	return own
 }
 
 // limit converts a limit of Kafka. Its default, -2, sets nothing, and neither does an invalid value.
