@@ -54,7 +54,9 @@ func (q *querySpec) apply(ctx context.Context, at *site) (result change.Redefine
 	if _, err = at.queries.SQL.Query(ctx, q.name); fault.KindOf(err) == fault.NotFound {
 		_, result.Warnings, _, err = at.queries.Changes.Create(ctx, q.body)
 	} else if err == nil {
-		result, err = at.queries.Changes.Redefine(ctx, change.Redefinition{Name: q.name, Spec: q.body, FromNow: q.FromNow})
+		result, err = at.queries.Changes.Redefine(ctx, change.Redefinition{
+			Name: q.name, Spec: q.body, FromNow: q.FromNow, KeepDependents: true,
+		})
 	}
 	if err == nil {
 		result.Warnings = append(result.Warnings, at.queries.Changes.AwaitBegin(ctx, q.name)...)

@@ -86,7 +86,7 @@ func (p *dbtProject) run(t *testing.T, command string) (printed string, succeede
 	return "", false
 }
 
-// edit replaces a text in a file of the project.
+// edit replaces a text throughout a file of the project.
 func (p *dbtProject) edit(t *testing.T, file, old, next string) {
 	t.Helper()
 	path := filepath.Join(p.dir, file)
@@ -94,7 +94,7 @@ func (p *dbtProject) edit(t *testing.T, file, old, next string) {
 	if err != nil || !strings.Contains(string(text), old) {
 		t.Fatalf("%s lacks %q (%v)", file, old, err)
 	}
-	if err := os.WriteFile(path, []byte(strings.Replace(string(text), old, next, 1)), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(strings.ReplaceAll(string(text), old, next)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -184,6 +184,17 @@ func TestSQLClientDBT(t *testing.T) {
 
 	t.Log("An edited model rebuilds itself and its dependent.")
 	p.edit(t, "models/by_region.sql", "sum(amount)", "max(amount)")
+	p.wantComputed(t, "run", byRegion, byManager)
+	p.wantRows(t, totals, `[[Ada "A.", Countess 10.50] [Grace 7.00]]`)
+
+	t.Log("A view may break only the dependents that the run replaces too.")
+	p.edit(t, "models/sales.sql", "region, amount", "region, amount as paid")
+	p.edit(t, "models/by_region.sql", "max(amount)", "max(paid)")
+	p.edit(t, "models/properties.yml", "amount:", "paid:")
+	p.wantPrinted(t, "run --select sales", false, `would break materialized view "mart.by_region"`)
+	p.wantRows(t, `CREATE VIEW unmanaged AS SELECT amount FROM mart.sales`, "[]")
+	p.wantPrinted(t, "run", false, `view "unmanaged"`)
+	p.wantRows(t, `DROP VIEW unmanaged`, "[]")
 	p.wantComputed(t, "run", byRegion, byManager)
 	p.wantRows(t, totals, `[[Ada "A.", Countess 10.50] [Grace 7.00]]`)
 

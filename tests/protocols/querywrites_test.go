@@ -144,7 +144,7 @@ func TestStoredQueriesThatATokenCannotCreate(t *testing.T) {
 		{"POST /queries", pricesSpec("hr.q", ""), resent},
 		{"PUT /queries/hr.q?state=keep", pricesSpec("hr.q", `,"filter":"id > 0"`), lacksScope},
 		{"psql", `CREATE OR REPLACE MATERIALIZED VIEW hr.q AS SELECT id FROM shop.prices`, lacksScope},
-		{"POST /sql", `CREATE OR REPLACE VIEW shop.v AS SELECT id, 0 AS cents FROM shop.prices`, "keeps the earlier definition"},
+		{"POST /sql", `CREATE OR REPLACE VIEW shop.v AS SELECT id, 0 AS cents FROM shop.prices`, "ask an administrator"},
 		{"POST /queries/hr.q/restart", "", `"ok":true`},
 	} {
 		n.want(shopToken, c[0], c[1], c[2])

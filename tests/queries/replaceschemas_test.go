@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/internal/loss"
 	"leat/queries/manage"
 	"leat/queries/manage/change"
 	"leat/queries/querytest"
@@ -14,7 +15,7 @@ import (
 )
 
 // TestRecomputingAfterAnEnumHasChanged: a new version reads with the newest schema, in which a symbol of the spec may
-// match no record. A replacement is then refused, and the other ways warn.
+// match no record. A replacement and a redefinition are then refused, and a rebuild warns.
 func TestRecomputingAfterAnEnumHasChanged(t *testing.T) {
 	t.Parallel()
 	proto := func(symbol string) string {
@@ -65,7 +66,10 @@ func TestRecomputingAfterAnEnumHasChanged(t *testing.T) {
 					s.wantTable("q", `{"total":3}`)
 					return
 				}
-				redefined, err := s.Changes.Redefine(t.Context(), change.Redefinition{Name: "q", Spec: []byte(stale)})
+				redefinition := change.Redefinition{Name: "q", Spec: []byte(stale)}
+				_, refusal := s.Changes.Redefine(t.Context(), redefinition)
+				wantLoss([]string{fmt.Sprint(refusal)})
+				redefined, err := s.Changes.Redefine(loss.WithConsent(t.Context(), true), redefinition)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -77,7 +77,7 @@ func (s *sourceScene) wantError(err error, part string) {
 // declare stores a table or a view as CREATE does, but does not wait for rebuilds.
 func (s *sourceScene) declare(d sqltable.Definition, replace bool) error {
 	_, err := s.Changes.Redefine(s.t.Context(), change.Redefinition{
-		Name: d.Name, Replace: replace, Lenient: true,
+		Name: d.Name, Replace: replace,
 		Declare: func(*sqltable.Definition) (*sqltable.Definition, error) { return &d, nil },
 	})
 	return err

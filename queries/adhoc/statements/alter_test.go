@@ -56,6 +56,7 @@ func TestDeclaringATopicRebuildsItsReaders(t *testing.T) {
 	n.produce("in", nil, `{"v":3}`)
 	n.want(`CREATE MATERIALIZED VIEW half AS SELECT v / 2 AS v FROM "in";
 		CREATE MATERIALIZED VIEW raw AS SELECT v / 2 AS v FROM topic.in; SELECT * FROM half, raw`, "1|1")
+	n.wantRebuilt(`CREATE TABLE "in" (other int)`, "2BP01…")
 	n.wantRebuilt(`CREATE TABLE "in" (v float8)`, `CREATE TABLE; the change rebuilds "half"`, "half")
 	n.want(`SELECT * FROM half, raw`, "1.5|1")
 }
@@ -84,8 +85,8 @@ func TestTruncateRebuildsAnOutdatedView(t *testing.T) {
 	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (3); CREATE VIEW kept AS TABLE s;
 		CREATE MATERIALIZED VIEW m AS SELECT sum(v) FROM kept; CREATE MATERIALIZED VIEW sent WITH (sink.topic = 'out') AS TABLE s;
 		SELECT * FROM m, sent`, "3|3")
-	n.want(`CREATE OR REPLACE VIEW kept AS SELECT v AS other FROM s; TRUNCATE s; CREATE OR REPLACE VIEW kept AS TABLE s;
-		INSERT INTO s VALUES (10); TABLE m`, "10")
+	n.wantOf(Request{SQL: `CREATE OR REPLACE VIEW kept AS SELECT v AS other FROM s`, AllowLoss: true}, "CREATE VIEW…")
+	n.want(`TRUNCATE s; CREATE OR REPLACE VIEW kept AS TABLE s; INSERT INTO s VALUES (10); TABLE m`, "10")
 }
 
 // TestNewTableTakesAName: views follow when one of their names gets another meaning.

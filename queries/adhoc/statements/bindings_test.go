@@ -129,7 +129,7 @@ func TestViewOverAReplacedView(t *testing.T) {
 		n.want(inner+"1 AS a, 2 AS b; "+outer+"; TABLE v", "1|2")
 		n.want(inner+"1 AS a, 2 AS renamed; TABLE v", "1|2")
 		n.want(inner+"2 AS b, 1 AS a; TABLE v", "1|2")
-		n.wantNamed(Request{SQL: inner + "2 AS b, 3 AS c"}, `view "v" does not work`)
+		n.wantNamed(Request{SQL: inner + "2 AS b, 3 AS c", AllowLoss: true}, `view "v" does not work`)
 		n.wantNamed(Request{SQL: "SHOW CREATE VIEW v"}, `-- This view has to be replaced: column "a" does not exist`)
 		n.wantNamed(Request{SQL: outer}, "now refers to other columns")
 		n.want("TABLE v", "2|3")
@@ -151,8 +151,8 @@ func TestOutdatedMaterializedViewBlocksNoChange(t *testing.T) {
 	withOrders(t, "column list", func(n *node) {
 		n.want(`CREATE VIEW w AS SELECT id FROM o;
 			CREATE MATERIALIZED VIEW m (x, y) AS SELECT *, 5 FROM w; SELECT sum(y) FROM m`, "10")
-		for _, change := range []string{"CREATE OR REPLACE VIEW w AS TABLE o", "ALTER TABLE o ADD other int"} {
-			n.wantNamed(Request{SQL: change}, "keeps running with the earlier one")
-		}
+		const outdated = "keeps running with the earlier one"
+		n.wantNamed(Request{SQL: "CREATE OR REPLACE VIEW w AS TABLE o", AllowLoss: true}, outdated)
+		n.wantNamed(Request{SQL: "ALTER TABLE o ADD other int"}, outdated)
 	})
 }

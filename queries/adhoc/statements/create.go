@@ -54,7 +54,7 @@ func (e *execution) createTable(ctx context.Context, c *sql.CreateTable) error {
 	if e.converged != nil {
 		return e.created(e.convergeTable(ctx, d), o, false, c.Options)
 	}
-	err = e.redefine(ctx, sql.KindTable, change.Redefinition{Name: d.Name, Declare: constant(d), Lenient: true})
+	err = e.redefine(ctx, sql.KindTable, change.Redefinition{Name: d.Name, Declare: constant(d)})
 	return e.created(err, o, c.IfNotExists, c.Options)
 }
 
@@ -201,7 +201,7 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 			return err
 		}
 		err = e.redefine(ctx, sql.KindView, change.Redefinition{
-			Name: d.Name, Declare: constant(d), Check: stillBinds, Replace: replace, Lenient: true,
+			Name: d.Name, Declare: constant(d), Check: stillBinds, Replace: replace,
 		})
 	}
 	return e.created(err, c.Object, false, c.Options)

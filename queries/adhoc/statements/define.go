@@ -47,7 +47,7 @@ func (e *execution) define(ctx context.Context, command any) (tag string, _ erro
 // redefine changes an object of a kind, and waits until the views that depend on it have switched.
 func (e *execution) redefine(ctx context.Context, kind sql.ObjectKind, change change.Redefinition) error {
 	change.FromNow = e.FromNow || e.Settings.AppliesFromNow()
-	change.Lenient = change.Lenient && e.converged == nil
+	change.KeepDependents = e.converged != nil
 	result, err := e.queries.Changes.Redefine(ctx, change)
 	action := "create"
 	if change.Replace || change.Spec != nil {
@@ -69,8 +69,9 @@ func (e *execution) redefine(ctx context.Context, kind sql.ObjectKind, change ch
 		e.notify("the change rebuilds " + listed(others))
 	}
 	err = e.awaitSwitch(ctx, result.Awaited)
-	if s := sqlstate.As(err); s != nil && change.Lenient {
-		e.warn(s.Message)
+	// A statement that has taken a name cannot be repeated to wait again.
+	if change.Declare != nil && !change.Replace && hasState(err, sqlstate.QueryCanceled) {
+		e.warn(sqlstate.As(err).Message)
 		return nil
 	}
 	return err

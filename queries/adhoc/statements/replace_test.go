@@ -119,21 +119,22 @@ func TestBrokenDependents(t *testing.T) {
 	n.want(`CREATE VIEW doubled AS SELECT total FROM twice; CREATE VIEW texts AS SELECT unused FROM s`, "CREATE VIEW")
 	before := n.versions()
 	for statement, dependent := range map[string]string{
-		`ALTER TABLE s DROP unused`:       `view "texts"`,
-		`ALTER TABLE s ALTER v TYPE text`: `materialized view "sums"`,
+		`ALTER TABLE s DROP unused`:                                                    `view "texts"`,
+		`ALTER TABLE s ALTER v TYPE text`:                                              `materialized view "sums"`,
+		`CREATE OR REPLACE VIEW kept AS SELECT v AS w FROM s`:                          `materialized view "sums"`,
+		`CREATE OR REPLACE VIEW kept AS SELECT unused AS v FROM s`:                     `materialized view "sums"`,
 		`CREATE OR REPLACE MATERIALIZED VIEW sums AS SELECT sum(v) AS other FROM kept`: `materialized view "`,
 		`CREATE OR REPLACE MATERIALIZED VIEW twice AS SELECT total AS other FROM sums`: `view "doubled"`,
 	} {
-		n.wantNamed(Request{SQL: statement}, "2BP01", dependent)
+		n.wantNamed(Request{SQL: statement}, "2BP01", dependent, "allow_loss")
 	}
 	n.wantNamed(Request{SQL: `CREATE OR REPLACE MATERIALIZED VIEW sums AS TABLE twice`}, "cycle")
 	n.want(`CREATE OR REPLACE MATERIALIZED VIEW kept AS SELECT 1`, "42P07 at kept")
 	if after := n.versions(); !maps.Equal(before, after) {
 		t.Errorf("refused statements have changed the versions from %v to %v", before, after)
 	}
-	// The plain form succeeds, and says what no longer fits.
-	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW kept AS SELECT v AS w FROM s WHERE v > 5`}, "CREATE VIEW",
-		`materialized view "sums" does not work with the new definition`)
+	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW kept AS SELECT v AS w FROM s WHERE v > 5`, AllowLoss: true},
+		"CREATE VIEW", `materialized view "sums" does not work with the new definition`)
 	n.want(`INSERT INTO s VALUES (2); TABLE sums`, `13; view "sums" is outdated, because it runs with an earlier definition of view "kept"…`)
 	if status, _ := n.manager.Status.Get(t.Context(), "sums"); status.Outdated == "" {
 		t.Errorf("the status has only the warnings %q", status.Warnings)
@@ -145,6 +146,41 @@ func TestBrokenDependents(t *testing.T) {
 	if got := n.manager.Changes.BrokenViews(t.Context(), "twice"); len(got) != 1 || !strings.Contains(got[0], `view "doubled"`) {
 		t.Errorf("the warnings are %q", got)
 	}
+}
+
+// TestBreakingWithConsent: the change is made, and what it has broken is named and can be repaired.
+func TestBreakingWithConsent(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ change, check, rows, broken, repair string }{
+		{`ALTER TABLE s DROP v`, `SELECT count(*) FROM s`, "2", "apart", `SELECT count(*) FROM s`},
+		{`CREATE OR REPLACE VIEW kept AS SELECT v AS w FROM s`, `SELECT sum(w) FROM kept`, "11", "pair", `SELECT 2 FROM apart`},
+		{`CREATE OR REPLACE MATERIALIZED VIEW sums AS SELECT count(*) AS n FROM kept`, `SELECT n FROM sums`, "2", "twice",
+			`SELECT n FROM sums`},
+	} {
+		n := withDiamond(t)
+		n.want(`CREATE OR REPLACE MATERIALIZED VIEW pair AS SELECT sum(v) FROM kept`, "CREATE MATERIALIZED VIEW")
+		n.wantNamed(Request{SQL: c.change}, "2BP01", c.broken)
+		n.wantNamed(Request{SQL: c.change, AllowLoss: true}, `materialized view "`+c.broken+`" does not work`)
+		n.want(c.check, c.rows)
+		n.want(fmt.Sprintf(`CREATE OR REPLACE MATERIALIZED VIEW %s AS %s; TABLE %[1]s`, c.broken, c.repair), "2")
+	}
+}
+
+// TestConsentToBreakRepeatsNoRows: another dependent keeps its handover, and a loss is reported before a breakage.
+func TestConsentToBreakRepeatsNoRows(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1), (9); CREATE VIEW w AS SELECT v, 0 AS x FROM s WHERE v > 5;
+		CREATE MATERIALIZED VIEW a AS SELECT max(x) FROM w;
+		CREATE MATERIALIZED VIEW m WITH (sink.topic = 'out') AS SELECT v FROM w; SELECT * FROM a, m`, "0|9")
+	got, err := n.outcome(t.Context(), Request{SQL: `CREATE OR REPLACE VIEW w AS TABLE s`, AllowLoss: true})
+	if err != nil || !strings.Contains(got, `"a" does not work`) || strings.Contains(got, "a second time") {
+		t.Errorf("the outcome is %s (%v)", got, err)
+	}
+	n.want(`CREATE VIEW u AS SELECT v, 0 AS x FROM s; CREATE MATERIALIZED VIEW b AS SELECT max(x) FROM u;
+		CREATE MATERIALIZED VIEW c AS SELECT sum(v) FROM u; SELECT * FROM b, c`, "0|10")
+	n.trim("s")
+	n.wantRebuilt(`CREATE OR REPLACE VIEW u AS SELECT v + 1 AS v FROM s`, "55000…")
 }
 
 func TestRebuildThatWouldLoseRows(t *testing.T) {
@@ -162,12 +198,12 @@ func TestRebuildThatWouldLoseRows(t *testing.T) {
 	n.want(`CREATE OR REPLACE MATERIALIZED VIEW apart AS SELECT count(v) FROM s; TABLE apart`, "1")
 
 	const view = `CREATE OR REPLACE VIEW kept AS SELECT v + 1 AS v FROM s`
-	n.wantRebuilt(view, `CREATE VIEW; materialized view "sums" keeps the earlier definition…`)
-	n.want(`TABLE sums`, `11; view "sums" is outdated…`)
+	n.wantRebuilt(view, "55000…")
+	n.want(`TABLE sums`, "11")
 	n.wantOf(Request{SQL: view + "; TABLE pair", AllowLoss: true}, "11|1")
 }
 
-// TestSinkWithoutKeyHoldsItsWriters: a view that would make its reader write all rows again keeps its definition too.
+// TestSinkWithoutKeyHoldsItsWriters: no change may make a reader write all rows again.
 // That reader cannot be handed over, because it depends on the view in two ways.
 func TestSinkWithoutKeyHoldsItsWriters(t *testing.T) {
 	t.Parallel()
@@ -180,7 +216,7 @@ func TestSinkWithoutKeyHoldsItsWriters(t *testing.T) {
 	n.wantNamed(Request{SQL: `CREATE OR REPLACE MATERIALIZED VIEW first AS SELECT v + 1 AS v FROM kept`}, "55000", `"sent"`,
 		"a second time")
 	n.wantNamed(Request{SQL: `TRUNCATE s`}, "55000")
-	n.wantRebuilt(`CREATE OR REPLACE VIEW kept AS SELECT v FROM s WHERE v > 5`, "CREATE VIEW…", "beside")
+	n.wantRebuilt(`CREATE OR REPLACE VIEW kept AS SELECT v FROM s WHERE v > 5`, "55000…")
 	n.want(`SELECT count(*) FROM s`, "2")
 	const byKey = `CREATE OR REPLACE MATERIALIZED VIEW events WITH (sink.topic = 'spread', sink.key = 'v') AS SELECT v FROM s`
 	n.want(byKey+`; SELECT count(*) FROM events`, "2")
@@ -195,11 +231,11 @@ func TestForeignDependent(t *testing.T) {
 	before := n.versions()
 	for statement, want := range map[string]string{
 		`ALTER TABLE shop.t ALTER v TYPE bigint`:                         "42501",
-		`CREATE OR REPLACE VIEW shop.v AS SELECT v + 1 AS v FROM shop.t`: "CREATE VIEW; a materialized view that the token",
-		`CREATE OR REPLACE VIEW shop.v AS SELECT v AS other FROM shop.t`: "CREATE VIEW; a materialized view that the token",
+		`CREATE OR REPLACE VIEW shop.v AS SELECT v + 1 AS v FROM shop.t`: "42501",
+		`CREATE OR REPLACE VIEW shop.v AS SELECT v AS other FROM shop.t`: "42501",
 	} {
 		n.want(`CREATE OR REPLACE VIEW shop.v AS TABLE shop.t`, "CREATE VIEW")
-		got, err := n.outcome(t.Context(), Request{SQL: statement, Guard: prefixed{}})
+		got, err := n.outcome(t.Context(), Request{SQL: statement, Guard: prefixed{}, AllowLoss: true})
 		if text := fmt.Sprint(got, err); !strings.HasPrefix(text, want) || strings.Contains(text, "secret") {
 			t.Errorf("%s: %s", statement, text)
 		}
@@ -236,7 +272,7 @@ func TestFailedRebuildOfADependent(t *testing.T) {
 		CREATE MATERIALIZED VIEW own AS SELECT max(v) FROM s; CREATE MATERIALIZED VIEW led `+strict+` kept; TABLE led`, "2")
 	n.wantNamed(Request{SQL: `CREATE OR REPLACE MATERIALIZED VIEW own ` + strict + ` s`}, "55000")
 	n.wantNamed(Request{SQL: failing}, "division by zero")
-	n.wantRebuilt(failing, "CREATE VIEW; the change rebuilds…", "led")
+	n.wantRebuilt(failing, "55000…", "led")
 	n.wantRebuilt(`ALTER TABLE s ALTER v SET DEFAULT 1`, "ALTER TABLE")
 	n.wantNamed(Request{SQL: `REFRESH MATERIALIZED VIEW own`}, "55000", "division by zero")
 	n.wantOf(Request{SQL: `REFRESH MATERIALIZED VIEW own`, Guard: prefixed{}}, "42501…")
@@ -255,7 +291,8 @@ func TestDependentKeepsTheLimitsOfItsCreator(t *testing.T) {
 	n.wantOf(Request{SQL: `CREATE MATERIALIZED VIEW shop.m AS SELECT max(v) FROM shop.v`, Guard: limitedCreator{}},
 		"CREATE MATERIALIZED VIEW")
 	n.wantRebuilt(`CREATE OR REPLACE VIEW shop.v AS TABLE shop.b`, "CREATE VIEW…", "shop.m")
-	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW shop.v AS TABLE pay`}, "the token that created it does not cover")
+	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW shop.v AS TABLE pay`, AllowLoss: true},
+		"the token that created it does not cover")
 	if err := n.manager.Changes.Restart(t.Context(), "shop.m"); err != nil {
 		t.Fatal(err)
 	}
@@ -393,8 +430,7 @@ func TestForecastAfterListingNames(t *testing.T) {
 	n.want(`CREATE TABLE t (id int PRIMARY KEY, b int); CREATE TABLE "Other" (id int PRIMARY KEY);
 		CREATE VIEW v AS SELECT id, b FROM t; CREATE MATERIALIZED VIEW n1 AS SELECT * FROM v;
 		CREATE MATERIALIZED VIEW n2 AS SELECT sum(b) FROM n1`, "CREATE MATERIALIZED VIEW")
-	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW v AS SELECT id FROM other`}, "CREATE VIEW",
-		`materialized view "n2" does not work with the new definition`)
+	n.wantNamed(Request{SQL: `CREATE OR REPLACE VIEW v AS SELECT id FROM other`}, "2BP01", `materialized view "n2"`)
 }
 
 // TestReplacingFromNow: the rows that the old definition has written stay, although their records are gone.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"leat/internal/fault"
 	"leat/internal/loss"
@@ -48,7 +49,7 @@ type cascade struct {
 	repeated bool
 
 	// skipped holds the names of the dependent queries that are not updated, and keep running with the old definition.
-	// It is empty unless Redefinition.Lenient is set.
+	// It is empty unless the caller consents to breaking them.
 	skipped map[string]bool
 	pass
 }
@@ -88,11 +89,11 @@ func (c *cascade) run() error {
 		if err := c.walk(affected); err != nil {
 			return err
 		}
+		if err := c.refusal(); err != nil {
+			return err
+		}
 		for _, o := range c.obstacles {
-			if o.err != nil && !c.change.Lenient {
-				return o.err
-			}
-			if o.err != nil && o.query != "" {
+			if o.broken != "" && o.query != "" {
 				c.skip(affected, o.query)
 			}
 			c.warn(o.warning)
@@ -168,7 +169,11 @@ func (c *cascade) follow(q *catalogue.Query) error {
 		if err := c.addHandoverIfNeeded(q, e.Rebuild, c.rootPlan); err != nil {
 			return err
 		}
-		c.accepted = append(c.accepted, c.compiler.lossesBySchemas(c.ctx, q, c.rootPlan).Warnings(q.Name)...)
+		bySchemas := c.compiler.lossesBySchemas(c.ctx, q, c.rootPlan)
+		if len(bySchemas) > 0 && !loss.Allowed(c.ctx) {
+			c.obstacles = append(c.obstacles, c.lossObstacle(q, strings.Join(bySchemas.Texts(), ", and ")))
+		}
+		c.accepted = append(c.accepted, bySchemas.Warnings(q.Name)...)
 		c.updates = append(c.updates, update{q, e, c.rootPlan})
 		return c.rebuild(q, q.WithVersion(*e.Rebuild, catalogue.Building), true)
 	}
@@ -329,13 +334,13 @@ func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 	if present != nil {
 		before = checkMeaning(v, present)
 	}
-	o := c.forbiddenQuery(q)
+	o := c.forbiddenObstacle("a materialized view")
 	if c.isAuthorized(q) {
 		o = c.brokenObstacle(fmt.Sprintf("materialized view %q", q.Name), compileErr)
 		o.query, o.warning = q.Name, o.warning+"; it keeps running with the earlier one"
 	}
 	if before != nil && q != c.root {
-		o.err = nil
+		o.err, o.broken = nil, ""
 	}
 	c.obstacles = append(c.obstacles, o)
 	return err
@@ -348,7 +353,7 @@ func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 // caller consents. If either check fails, rebuild only adds the reason to c.obstacles.
 func (c *cascade) rebuild(q, newVersion *catalogue.Query, dueToChange bool) error {
 	if dueToChange && (!c.isAuthorized(q) || authz.CheckDatabases(c.ctx, newVersion.Sinks) != nil) {
-		c.obstacles = append(c.obstacles, c.forbiddenQuery(q))
+		c.obstacles = append(c.obstacles, c.forbiddenObstacle("a materialized view"))
 		return nil
 	}
 	if dueToChange && newVersion.Handover == nil { // a handover has been checked for losses
@@ -380,7 +385,7 @@ func (c *cascade) checkViews(names []string) error {
 		}
 		o := c.brokenObstacle(fmt.Sprintf("view %q", view), compileErr)
 		if fault.KindOf(c.future.checkView(c.ctx, view)) == fault.Forbidden {
-			o = c.forbiddenObstacle("a view", "no longer works")
+			o = c.forbiddenObstacle("a view")
 		}
 		if c.compiler.checkView(all, view) == nil {
 			c.obstacles = append(c.obstacles, o)
@@ -396,11 +401,12 @@ func (c *cascade) isAuthorized(q *catalogue.Query) bool {
 
 // skip excludes the named query from the change, so that it keeps running with the old definition. skip also excludes
 // the upstream queries that the change would rebuild, because their rebuilds would force a rebuild of this query.
+// The changed query itself is never excluded.
 func (c *cascade) skip(affected []*catalogue.Query, name string) {
 	at := slices.IndexFunc(affected, func(q *catalogue.Query) bool { return q.Name == name })
 	c.skipped[name] = true
 	for _, writer := range affected[at].WriterNames() {
-		if !c.caused[writer] || c.skipped[writer] {
+		if !c.caused[writer] || c.skipped[writer] || c.root != nil && writer == c.root.Name {
 			continue
 		}
 		c.skip(affected, writer)

@@ -1,12 +1,15 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqlstate"
@@ -20,19 +23,42 @@ import (
 // the caller lacks permission to update it.
 type obstacle struct {
 	query string // name of the dependent query; "" for a view that is not materialized
-	// err is returned to the caller unless Redefinition.Lenient is set. It is nil if the dependent was already broken
-	// before the change.
+	// broken describes a dependent that the change would break, and reason says why. Consent overcomes that.
+	broken, reason string
+	// err refuses the change for another cause. Both err and broken are empty if the dependent was broken already.
 	err error
 	// warning is reported if the change is made anyway.
 	warning string
 }
 
+// refusal returns the error for c.obstacles, or nil if the change may be made. Broken dependents come last, and are
+// all named. So a client that gets DependentObjectsStillExist knows all that its consent would permit.
+func (c *cascade) refusal() error {
+	var broken []string
+	var first obstacle
+	for _, o := range c.obstacles {
+		if o.err != nil {
+			return o.err
+		}
+		if o.broken != "" {
+			first, broken = cmp.Or(first, o), append(broken, o.broken)
+		}
+	}
+	if broken == nil || loss.Allowed(c.ctx) && !c.change.KeepDependents {
+		return nil
+	}
+	hint := fmt.Sprintf("First change %s so that it works with both definitions, or drop it.", first.broken)
+	if !c.change.KeepDependents {
+		hint += fmt.Sprintf(" To make the change anyway, use %s.", howto.AllowLoss)
+	}
+	return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot change %q, because that would break %s: %s",
+		c.change.Name, strings.Join(broken, ", "), first.reason).WithHint("%s", hint)
+}
+
 func (c *cascade) brokenObstacle(dependent string, compileErr error) obstacle {
 	reason := errorMessage(compileErr)
 	return obstacle{
-		err: sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot change %q, because that would break %s: %s",
-			c.change.Name, dependent, reason).
-			WithHint("First change %s so that it works with both definitions, or drop it.", dependent),
+		broken: dependent, reason: reason,
 		warning: fmt.Sprintf("%s does not work with the new definition of %q: %s", dependent, c.change.Name, reason),
 	}
 }
@@ -45,7 +71,7 @@ func errorMessage(compileErr error) string {
 	return compileErr.Error()
 }
 
-func (c *cascade) lossObstacle(q *catalogue.Query, loss string) obstacle {
+func (c *cascade) lossObstacle(q *catalogue.Query, lost string) obstacle {
 	alternative := ""
 	switch {
 	case c.rootEditable:
@@ -59,27 +85,18 @@ func (c *cascade) lossObstacle(q *catalogue.Query, loss string) obstacle {
 		alternative += fmt.Sprintf(" To send only further rows to its sink, use %s.", howto.ReplaceWithSpec.For(q.Name))
 	}
 	return obstacle{
-		query: q.Name,
 		err: sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
-			"materialized view %q would have to be rebuilt, but %s", q.Name, loss).
+			"materialized view %q would have to be rebuilt, but %s", q.Name, lost).
 			WithHint("Nothing has been changed.%s To rebuild it anyway, use %s.", alternative, howto.AllowLoss),
-		warning: fmt.Sprintf("materialized view %q keeps the earlier definition of %q, because it would have to be rebuilt "+
-			"and %s; to rebuild it anyway, repeat the statement with %s", q.Name, c.change.Name, loss, howto.AllowLoss),
 	}
 }
 
-func (c *cascade) forbiddenQuery(q *catalogue.Query) obstacle {
-	o := c.forbiddenObstacle("a materialized view", "keeps the earlier definition")
-	o.query = q.Name
-	return o
-}
-
-func (c *cascade) forbiddenObstacle(dependent, outcome string) obstacle {
-	const problem = "%s that the token does not cover depends on %q"
+func (c *cascade) forbiddenObstacle(dependent string) obstacle {
+	problem := fmt.Sprintf("%s that the token does not cover depends on %q", dependent, c.change.Name)
 	return obstacle{
-		err: fault.New(fault.Forbidden, "forbidden", problem+": ask an administrator to make the change", dependent,
-			c.change.Name).With("scope", "query"),
-		warning: fmt.Sprintf(problem+", and %s", dependent, c.change.Name, outcome),
+		err: fault.New(fault.Forbidden, "forbidden", "%s: ask an administrator to make the change", problem).
+			With("scope", "query"),
+		warning: problem + ", and keeps the earlier definition",
 	}
 }
 

@@ -21,8 +21,8 @@ import (
 //
 //  1. The change is applied to an in-memory simulation of the catalogue. Each dependent is planned there, in
 //     dependency order; see cascade.go.
-//  2. If a dependent would break or lose rows, the change is refused. If Redefinition.Lenient is set, that dependent
-//     keeps the old definition instead.
+//  2. If a dependent would break or lose rows, the change is refused, unless the caller consents; see package loss. A
+//     query that breaks then keeps the old definition.
 //  3. One transaction stores the definition and starts the rebuilds of the direct dependents. Each query further
 //     downstream is rebuilt later, once its upstream queries have switched to their new versions; see
 //     rebuilder.followWriters.
@@ -46,9 +46,9 @@ type Redefinition struct {
 	Erase func() error
 	Topic string
 
-	// Lenient makes the change succeed even if a dependent would break or cannot be rebuilt. The result then has a
-	// warning about that dependent.
-	Lenient bool
+	// KeepDependents refuses to break a dependent even if the caller consents to losses. It is for a caller that makes
+	// several changes, and finds their order by these refusals.
+	KeepDependents bool
 	// FromNow keeps the existing rows, and applies the new Spec to further records only. The query is then rebuilt only
 	// if it cannot be edited in place.
 	FromNow bool

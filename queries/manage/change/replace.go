@@ -389,10 +389,11 @@ func (s *Service) describeRequest(ctx context.Context, q *catalogue.Query, h *ca
 }
 
 // addHandoverIfNeeded gives v, the new version of q with the plan next, a handover if a plain rebuild would be refused
-// because it repeats rows in a sink, and a handover loses nothing.
+// because it repeats rows in a sink, and a handover loses nothing. Consent asks for a plain rebuild of the changed
+// query. A dependent keeps its handover, because the consent may be meant for another one.
 func (c *cascade) addHandoverIfNeeded(q *catalogue.Query, v *catalogue.Version, next *plan.Plan) error {
 	built := q.WithVersion(*v, catalogue.Building)
-	if loss.Allowed(c.ctx) || c.change.Erase != nil || !c.losses.Repeats(q, built) || c.isSwitching(q) {
+	if q == c.root && loss.Allowed(c.ctx) || c.change.Erase != nil || !c.losses.Repeats(q, built) || c.isSwitching(q) {
 		return nil
 	}
 	if err := c.require(c.ctx, feature.Edits); fault.CodeOf(err) == "not_ready" {
@@ -400,7 +401,7 @@ func (c *cascade) addHandoverIfNeeded(q *catalogue.Query, v *catalogue.Version, 
 	} else if err != nil {
 		return err
 	}
-	h, losses, minor, err := c.planHandover(authz.Unrestricted(c.ctx), q, built, next)
+	h, losses, minor, err := c.planHandover(loss.WithConsent(authz.Unrestricted(c.ctx), false), q, built, next)
 	if fault.KindOf(err) == fault.Conflict || isRefusal(err) {
 		return nil
 	}

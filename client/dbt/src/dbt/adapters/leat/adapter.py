@@ -1,7 +1,8 @@
 """What the macros need from Python."""
 
 import json
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -95,8 +96,38 @@ class LeatAdapter(PostgresAdapter):
             table.session.run(f"create materialized view {table} as\n{sql}")
         return None
 
+    @available.parse_none
+    def replace_view(self, statement: str, selected: Iterable[str], nodes: Mapping[str, Node]) -> None:
+        """Runs a CREATE OR REPLACE VIEW. It may break only the models that this run goes on to replace."""
+        session = cast(LeatConnectionManager, self.connections)
+        try:
+            session.run(statement)
+        except DbtDatabaseError as error:
+            broken = broken_dependents(error.__cause__)
+            if not broken or not broken <= {model_name(nodes[key]) for key in selected if key in nodes}:
+                raise
+            # Leat reports a rebuild that loses rows before a broken dependent, so this permits nothing else.
+            session.run("set leat.allow_loss = on")
+            try:
+                session.run(statement)
+            finally:
+                session.run("set leat.allow_loss = off")
+
     def _table(self, relation: BaseRelation) -> Table:
         return Table(cast(LeatConnectionManager, self.connections), str(relation.schema), str(relation.identifier))
+
+
+def broken_dependents(error: BaseException | None) -> set[str]:
+    """Returns the names of the views that a refused statement would have broken."""
+    if not isinstance(error, psycopg2.errors.DependentObjectsStillExist):
+        return set()
+    listed = re.search(r'would break (.*?"): ', error.diag.message_primary or "")
+    return set(re.findall(r'view "(.*?)"', listed[1])) if listed else set()
+
+
+def model_name(node: Node) -> str:
+    """Returns the name that a model has in Leat."""
+    return f"{node['schema']}.{node['alias']}".removeprefix("public.")
 
 
 def option(value: object) -> str:

@@ -54,10 +54,15 @@
 
   {% if may_compute %}
     {% set relation = leat_build_table_model(relation) %}
-  {% else %}
+  {% elif materialized %}
     {% call statement('main') -%}
-      create or replace {{ 'materialized view' if materialized else 'view' }} {{ definition | trim }}
+      create or replace materialized view {{ definition | trim }}
     {% endcall %}
+  {% else %}
+    {% set replacement = 'create or replace view ' ~ definition | trim %}
+    {% do write(replacement) %}
+    {% do adapter.replace_view(replacement, selected_resources, graph.nodes) %}
+    {% do store_raw_result('main', message='CREATE VIEW', code='CREATE VIEW', rows_affected=-1) %}
   {% endif %}
   {% if relation.is_materialized_view %}
     {# A new view computes its rows after CREATE has returned. Tests must not see only a part of them. #}
