@@ -28,8 +28,6 @@ type Request struct {
 	Wait time.Duration
 	// Audit is called after each attempt to change the cluster, but not during a trial. It may be nil.
 	Audit func(authz.Change)
-
-	leftOut map[string]string // the reason for each optional file that is left out, by path
 }
 
 // Result describes the changes that the files ask for.
@@ -68,8 +66,9 @@ type run struct {
 }
 
 // Apply makes the cluster match some files. It changes nothing unless the trial succeeds. It is not atomic, but sending
-// the request again continues it. Errors are faults, among them Unprocessable "invalid_definitions" with the
-// "problems", and "partly_applied", which also has the "changes" that have been made.
+// the request again continues it. A change that loses or repeats data needs the consent of package loss in ctx, and no
+// change may break a dependent. Errors are faults, among them Unprocessable "invalid_definitions" with the "problems",
+// and "partly_applied", which also has the "changes" that have been made.
 func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 	if len(request.Files) == 0 {
 		return Result{}, refusal([]Problem{{Message: "there are no files with definitions"}})
@@ -78,7 +77,7 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	t, err := s.planLeavingOut(ctx, request, cluster)
+	t, err := s.planAfterSources(ctx, request, cluster)
 	r := t.run
 	switch {
 	case fault.CodeOf(err) == codeInvalid:
@@ -146,7 +145,7 @@ func (s *Service) plan(ctx context.Context, r *run, cluster *site) (*trial, erro
 	case <-ctx.Done():
 		return t, fault.New(fault.Unavailable, "overloaded", "other definitions are being checked; try again")
 	}
-	steps, err := r.readFiles(ctx, cluster)
+	steps, err := r.readFiles()
 	if err == nil && r.Prune {
 		steps, err = r.withDrops(ctx, cluster, steps)
 	}

@@ -62,7 +62,7 @@ type reader struct {
 }
 
 // readFiles returns the steps for the objects in the scope. Their order depends only on the paths.
-func (r *run) readFiles(ctx context.Context, cluster *site) ([]*step, error) {
+func (r *run) readFiles() ([]*step, error) {
 	in := &reader{run: r}
 	files := slices.SortedFunc(slices.Values(r.Files), func(a, b File) int { return strings.Compare(a.Path, b.Path) })
 	for _, f := range files {
@@ -70,11 +70,9 @@ func (r *run) readFiles(ctx context.Context, cluster *site) ([]*step, error) {
 		in.read(&f)
 	}
 	in.readSchemas()
-	in.markUnreadEdits(ctx, cluster)
 	if in.steps == nil && in.problems == nil && in.outside == 0 {
 		return nil, refusal([]Problem{{Message: "none of the files has a definition; " + whereDefinitionsAre}})
 	}
-	in.dropShadowed()
 	in.checkDistinct()
 	in.checkPartitions()
 	if in.outside > 0 {
@@ -95,8 +93,7 @@ func (in *reader) read(f *File) {
 	isJSON := extension == ".json" || extension == ".jsonc"
 	switch {
 	case (extension == ".avsc" || extension == ".proto") && folder == subjectFolder:
-		in.schemas = append(in.schemas, f) // even if it is left out, because others may import it
-	case in.leavesOut(f):
+		in.schemas = append(in.schemas, f)
 	case extension == ".sql":
 		err = in.readSQL(f)
 	case isJSON && folder == queryFolder:
@@ -143,25 +140,6 @@ func (s *step) identity() identity {
 		return identity{Table, s.name}
 	}
 	return identity{s.kind, s.name}
-}
-
-// dropShadowed lets a file *.sql or *.json win over one of another type that defines the same object. Folders for
-// release 0.6 may have both, such as a schema and the file of its subject.
-func (in *reader) dropShadowed() {
-	winners := map[identity]*File{}
-	for _, s := range in.steps {
-		if s.file.isRequired() {
-			winners[s.identity()] = s.file
-		}
-	}
-	in.steps = slices.DeleteFunc(in.steps, func(s *step) bool {
-		winner := winners[s.identity()]
-		if winner == nil || s.file.isRequired() {
-			return false
-		}
-		in.warn(fmt.Sprintf("file %q is left out, because %s defines %q too", s.file.Path, winner.Path, s.name))
-		return true
-	})
 }
 
 func (in *reader) checkDistinct() {

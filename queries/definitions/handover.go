@@ -3,16 +3,13 @@ package definitions
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"leat/internal/howto"
-	"leat/internal/loss"
-	"leat/queries/sql/sqlstate"
 )
 
 // checkHandovers finds appending sinks that pass from one query to another while a name is reused, as when two queries
-// swap their names. That is no rename, so the sink would start over. Identical rows are refused, others get a warning.
+// swap their names. That is no rename, so the sink would start over.
 func (t *trial) checkHandovers(ctx context.Context, cluster *site) error {
 	leaving, arriving, err := t.sinkChanges(ctx, cluster)
 	if err != nil {
@@ -24,12 +21,10 @@ func (t *trial) checkHandovers(ctx context.Context, cluster *site) error {
 			switch n := (renaming{from, to}); {
 			case !n.resendsToAddress():
 			case t.actionOf(to.Name) == Alter: // it continues at its position
-			case t.actionOf(from.Name) == Drop && t.actionOf(to.Name) == Create: // see planWithRenames
-			case n.computesSame() && !loss.Allowed(ctx) && cluster.hasResults(ctx, from.Name):
-				problems = append(problems, n.duplicateProblem(fmt.Sprintf("To rename a query, use %s and a free name, and "+
-					"reuse its old name in a later run. To send the rows again, use %s.", howto.Prune, howto.AllowLoss)))
-			default:
-				t.warn(n.resendWarning())
+			case t.actionOf(from.Name) == Drop && t.actionOf(to.Name) == Create: // see checkSuccessors
+			case cluster.hasResults(ctx, from.Name):
+				problems = append(problems, t.checkLoss(ctx, n.repetition("to rename a query, use "+howto.Prune+
+					" and a free name, and reuse its old name in a later run"))...)
 			}
 		}
 	}
@@ -68,16 +63,4 @@ func (r *run) actionOf(query string) Action {
 		return r.result.Changes[at].Action
 	}
 	return ""
-}
-
-func (n renaming) duplicateProblem(hint string) Problem {
-	return Problem{
-		SQLState: sqlstate.ObjectNotInPrerequisiteState, Hint: hint,
-		Message: fmt.Sprintf("query %q would send the rows of query %q to their sink a second time", n.to.Name, n.from.Name),
-	}
-}
-
-func (n renaming) resendWarning() string {
-	return fmt.Sprintf("query %q reads its input from the start, so its sink may get rows that query %q has sent",
-		n.to.Name, n.from.Name)
 }

@@ -2,12 +2,14 @@ package definitions
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 
 	"leat/codecs/jsoncodec"
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
 )
@@ -19,8 +21,6 @@ type Problem struct {
 	Message  string `json:"message"`
 	SQLState string `json:"sqlstate,omitempty"`
 	Hint     string `json:"hint,omitempty"`
-
-	isEdit bool // the file is optional, but must not be left out; see trial.isRefusedEdit
 }
 
 const codeInvalid = "invalid_definitions"
@@ -46,6 +46,9 @@ func problemOf(s *step, err error) Problem {
 		p.Line = syntax.Line
 	}
 	switch {
+	case fault.CodeOf(err) == loss.CodeRows:
+		p.SQLState = sqlstate.ObjectNotInPrerequisiteState
+		p.Hint = "A dry run with " + howto.AllowLoss + " lists all losses as warnings."
 	case p.SQLState == sqlstate.DependentObjectsStillExist && s.file == nil:
 		p.Hint = "Add a file for it, or remove the file of what depends on it."
 	case p.SQLState == sqlstate.DependentObjectsStillExist:
@@ -77,8 +80,20 @@ func refusal(problems []Problem) error {
 		With("problems", problems[:min(len(problems), maxProblems)])
 }
 
-// errLoss returns the error for a change that deletes records.
-func errLoss(format string, args ...any) error {
-	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, format, args...).
-		WithHint("To make the change anyway, use %s.", howto.AllowLoss)
+// problemsOf returns the problems of a refusal, and nil for any other error.
+func problemsOf(err error) []Problem {
+	problems, _ := cmp.Or(fault.As(err), &fault.Error{}).Detail["problems"].([]Problem)
+	return problems
+}
+
+// checkLoss is loss.Check for a damage that no single step causes. It returns no problem if the caller has consented.
+func (r *run) checkLoss(ctx context.Context, d loss.Damage) []Problem {
+	warnings, err := loss.Check(ctx, d)
+	if err != nil {
+		return []Problem{problemOf(&step{}, err)}
+	}
+	for _, text := range warnings {
+		r.warn(text)
+	}
+	return nil
 }

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"leat/internal/fault"
-	"leat/internal/howto"
-	"leat/internal/loss"
 	"leat/queries/manage/change"
 	"leat/queries/sql/sqlstate"
 )
@@ -21,28 +18,36 @@ func (s *Service) planWithRenames(ctx context.Context, request Request, cluster 
 		return first, cmp.Or(refused, ctx.Err())
 	}
 	orphans, created, err := first.candidates(ctx, cluster)
-	if err != nil || orphans == nil || created == nil {
+	if err != nil {
 		return first, cmp.Or(refused, err)
 	}
-	if !request.Prune {
-		return first, cmp.Or(refused, first.checkResends(ctx, orphans, created))
+	check := func(t *trial) error {
+		return refusal(append(t.checkSuccessors(ctx, cluster, orphans, created), t.checkDrops(ctx, cluster)...))
 	}
-	// Queries that compute different rows are paired only with FromNow, or if dropping and creating them is refused.
-	renames := pair(slices.DeleteFunc(slices.Clone(orphans), func(c *candidate) bool {
-		return cluster.queries.Changes.IsReproducible(c.Query)
-	}), created, request.FromNow || refused != nil)
-	if renames == nil {
-		return first, cmp.Or(refused, first.checkResends(ctx, orphans, created))
+	var renames []renaming
+	if request.Prune && created != nil {
+		// Queries that compute different rows are paired only with FromNow, or if dropping and creating them fails.
+		renames = pair(slices.DeleteFunc(slices.Clone(orphans), func(c *candidate) bool {
+			return cluster.queries.Changes.IsReproducible(c.Query)
+		}), created, request.FromNow || refused != nil)
+	}
+	switch {
+	case renames == nil && refused != nil:
+		return first, refused
+	case renames == nil:
+		return first, check(first)
 	}
 	second, err := s.planRepeatedly(ctx, request, cluster, renames)
-	repeatsRows := func(n renaming) bool { return n.resends() && cluster.hasResults(ctx, n.from.Name) }
 	switch {
 	case err == nil:
-		return second, second.checkResends(ctx, orphans, created)
+		return second, check(second)
 	case isTemporary(ctx, err):
 		return second, err
-	case refused != nil || !loss.Allowed(ctx) && slices.ContainsFunc(renames, repeatsRows):
+	case refused != nil:
 		return second, second.explainRenames(err)
+	}
+	if lost := check(first); lost != nil {
+		return second, refusal(append(problemsOf(second.explainRenames(err)), problemsOf(lost)...))
 	}
 	for _, n := range renames {
 		first.warn(fmt.Sprintf("query %q is dropped, and %q is computed from the records that are left, because renaming "+
@@ -51,40 +56,9 @@ func (s *Service) planWithRenames(ctx context.Context, request Request, cluster 
 	return first, nil
 }
 
-// hasResults reports whether a query may have given rows to its sink.
-func (s *site) hasResults(ctx context.Context, name string) bool {
-	status, err := s.queries.Status.Get(ctx, name)
-	return err != nil || status.Rows.Out > 0 || status.ResultsFrom > 0
-}
-
-// checkResends warns of new queries that may repeat rows in the sink of a query without a file. It refuses those that
-// would repeat all rows beside that query.
-func (r *run) checkResends(ctx context.Context, orphans, created []*candidate) error {
-	var problems []Problem
-	for _, to := range created {
-		if slices.ContainsFunc(r.renames, func(n renaming) bool { return n.to == to }) {
-			continue
-		}
-		original := slices.IndexFunc(orphans, func(from *candidate) bool { return renaming{from, to}.isDuplicate() })
-		similar := slices.IndexFunc(orphans, func(from *candidate) bool { return renaming{from, to}.resends() })
-		switch {
-		case original >= 0 && !r.Prune && !loss.Allowed(ctx):
-			hint := fmt.Sprintf("To rename the query, use %s. To run both, use %s.", howto.Prune, howto.AllowLoss)
-			problems = append(problems, renaming{orphans[original], to}.duplicateProblem(hint))
-		case similar >= 0:
-			n, advice := renaming{orphans[similar], to}, ""
-			if r.Prune && !r.FromNow && n.resendsToAddress() {
-				advice = "; if it is the same query under a new name, use " + howto.FromNow
-			}
-			r.warn(n.resendWarning() + advice)
-		}
-	}
-	return refusal(problems)
-}
-
 // explainRenames adds the inferred renames to a refusal, whose problems name queries that do not exist yet.
 func (r *run) explainRenames(err error) error {
-	problems, _ := cmp.Or(fault.As(err), &fault.Error{}).Detail["problems"].([]Problem)
+	problems := problemsOf(err)
 	if problems == nil {
 		return err
 	}

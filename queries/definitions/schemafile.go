@@ -31,9 +31,6 @@ func (in *reader) readSchemas() {
 		}
 		name := baseName(f)
 		draft, err := folder.Link(files[i].Name)
-		if in.leavesOut(f) {
-			continue
-		}
 		if err != nil && in.has(Subject, name) {
 			in.problems = append(in.problems, problemOf(&step{file: f}, err))
 			continue

@@ -2,6 +2,7 @@ package definitions
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -59,7 +60,7 @@ func (s *sourceSpec) apply(ctx context.Context, at *site) (result change.Redefin
 	}
 	accepted, err := at.sources.Validate(ctx, s.spec)
 	if err == nil {
-		err = s.changeTables(ctx, at, accepted)
+		result.Warnings, err = s.changeTables(ctx, at, accepted)
 	}
 	if err != nil {
 		return result, err
@@ -77,28 +78,28 @@ func (s *sourceSpec) apply(ctx context.Context, at *site) (result change.Redefin
 	return result, nil
 }
 
-// changeTables gives a trial the tables that the source has now, as they will be.
-func (s *sourceSpec) changeTables(ctx context.Context, at *site, accepted source.Accepted) error {
+// changeTables gives a trial the tables that the source has now, as they will be. The warnings are the accepted losses.
+func (s *sourceSpec) changeTables(ctx context.Context, at *site, accepted source.Accepted) ([]string, error) {
+	damage := loss.Damage{Action: fmt.Sprintf("changing source %q", s.spec.Name)}
 	for _, change := range accepted.Retention {
-		if lost := lossBy(change.From, change.To, bus.Retention{}); lost != "" && !loss.Allowed(ctx) {
-			return errLoss("topic %q would lose records, because it would %s", change.Topic, lost)
-		}
+		damage.Losses = append(damage.Losses, lossesBy(change.Topic, change.From, change.To, bus.Retention{})...)
 	}
 	status, _ := at.sources.Get(s.spec.Name) // a new source has no tables
 	next := map[string]*store.Table{}
 	for _, table := range status.Tables {
-		switch found, described := accepted.Tables[table.Topic]; {
-		case described:
+		if found, described := accepted.Tables[table.Topic]; described {
 			next[table.Topic] = &found
-		case slices.Contains(accepted.Topics, table.Topic):
-		case !loss.Allowed(ctx):
-			return errLoss("source %q would no longer follow table %s, and topic %q would be deleted", s.spec.Name, table.Name,
-				table.Topic)
-		default:
+		} else if !slices.Contains(accepted.Topics, table.Topic) {
 			next[table.Topic] = nil
+			damage.Losses = append(damage.Losses,
+				fmt.Sprintf("it would no longer follow table %s, and topic %q would be deleted", table.Name, table.Topic))
 		}
 	}
-	return at.trial.DryRun.ChangeTables(ctx, s.spec.Name, next)
+	warnings, err := loss.Check(ctx, damage)
+	if err != nil {
+		return nil, err
+	}
+	return warnings, at.trial.DryRun.ChangeTables(ctx, s.spec.Name, next)
 }
 
 // awaitColumns waits until the running source has the columns that the trial has expected. If it does not get them in

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"reflect"
 	"slices"
 
 	"leat/queries/sink"
@@ -107,7 +108,11 @@ func (n renaming) sharesInput() bool {
 // resends reports whether a new query would read the records of the old one again, and append rows to its sink.
 func (n renaming) resends() bool {
 	a, b := n.from.AppendingSink(), n.to.AppendingSink()
-	skipsRecords := func(s *spec.Source) bool { return s.Start.Kind != spec.StartEarliest }
+	skipsRecords := func(s *spec.Source) bool {
+		startsAlike := func(old *spec.Source) bool { return old.Topic == s.Topic && reflect.DeepEqual(old.Start, s.Start) }
+		return s.Start.Kind == spec.StartLatest ||
+			s.Start.Kind != spec.StartEarliest && !slices.ContainsFunc(n.from.Parsed.Topics(), startsAlike)
+	}
 	return a != nil && b != nil && a.String() == b.String() && n.sharesInput() &&
 		!slices.ContainsFunc(n.to.Parsed.Topics(), skipsRecords)
 }

@@ -165,11 +165,14 @@ func (t *topicSpec) apply(ctx context.Context, at *site) (result change.Redefine
 				return err
 			}
 		}
-		if lost := lossBy(own.Retention, next.Retention, general.Retention); lost != "" && !loss.Allowed(ctx) {
-			return errLoss("topic %q would lose records, because it would %s", t.Name, lost)
+		accepted, err := loss.Check(ctx, loss.Damage{
+			Action: fmt.Sprintf("changing topic %q", t.Name),
+			Losses: lossesBy(t.Name, own.Retention, next.Retention, general.Retention),
+		})
+		if err == nil {
+			*own, result.Warnings = next, slices.Concat(warnings, accepted)
 		}
-		*own = next
-		return nil
+		return err
 	})
 	if err == nil && t.Partitions > present.Partitions {
 		result.Warnings = append(result.Warnings, growthWarning(t.Name))
@@ -213,8 +216,8 @@ func growthWarning(topic string) string {
 		"its earlier records", topic)
 }
 
-// lossBy says how the next policy of a topic deletes records that the present one keeps, or returns "".
-func lossBy(present, next, general bus.Retention) string {
+// lossesBy says how the next policy of a topic deletes records that the present one keeps, or returns nil.
+func lossesBy(topic string, present, next, general bus.Retention) []string {
 	limits := func(r bus.Retention) (ttlMs, maxBytes int64) {
 		limit := func(bound int64) int64 {
 			if bound <= 0 || !r.Cleanup.Deletes() {
@@ -226,13 +229,16 @@ func lossBy(present, next, general bus.Retention) string {
 	}
 	ttlMs, maxBytes := limits(present)
 	nextTTLMs, nextMaxBytes := limits(next)
+	var how string
 	switch {
 	case next.Cleanup.Compacts() && !present.Cleanup.Compacts():
-		return "be compacted"
+		how = "be compacted"
 	case nextTTLMs < ttlMs:
-		return "keep them for a shorter time"
+		how = "keep them for a shorter time"
 	case nextMaxBytes < maxBytes:
-		return "keep fewer bytes"
+		how = "keep fewer bytes"
+	default:
+		return nil
 	}
-	return ""
+	return []string{fmt.Sprintf("topic %q loses records, because it is to %s", topic, how)}
 }

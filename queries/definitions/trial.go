@@ -184,9 +184,7 @@ func (t *trial) postpone(ctx context.Context, failed []*step, errs []error) erro
 	var problems []Problem
 	for i, s := range failed {
 		if !s.unchecked {
-			p := problemOf(s, errs[i])
-			p.isEdit = t.isRefusedEdit(ctx, s, errs[i])
-			problems = append(problems, p)
+			problems = append(problems, problemOf(s, errs[i]))
 		}
 	}
 	return refusal(problems)

@@ -21,10 +21,10 @@ func TestApplyRenamesAlert(t *testing.T) {
 	r.await("", 91)
 
 	d.write("queries/q.json", r.alert("b", 90, oldKey))
-	d.want(1, "To rename the query, use --prune", "apply", "DIR")
+	d.want(1, "to rename a query, use --prune", "apply", "DIR")
 	d.want(4, `rows that query "a" has sent`, "diff", "DIR", "--allow-loss")
 	d.write("queries/q.json", r.alert("b", 80, newKey))
-	d.want(4, `rows that query "a" has sent`, "diff", "DIR", "--prune")
+	d.want(1, `rows that query "a" has sent`, "diff", "DIR", "--prune")
 	d.write("queries/q.json", strings.Replace(r.alert("b", 80, oldKey), `"heat"`, `"heat", "start": "latest"`, 1))
 	d.want(4, "drop query a\ncreate query b\n", "diff", "DIR", "--prune")
 
@@ -35,7 +35,7 @@ func TestApplyRenamesAlert(t *testing.T) {
 	r.await("", 91, 92)
 
 	d.write("queries/q.json", r.alert("c", 80, newKey))
-	d.want(4, "drop query b\ncreate query c\n", "diff", "DIR", "--prune")
+	d.want(4, "drop query b\ncreate query c\n", "diff", "DIR", "--prune", "--allow-loss")
 	d.want(0, "alter query c (renamed from b)", "apply", "DIR", "--prune", "--from-now")
 	d.want(0, "", "sql", "INSERT INTO heat VALUES (93)")
 	r.await("", 91, 92, 93)
@@ -43,7 +43,75 @@ func TestApplyRenamesAlert(t *testing.T) {
 
 	d.write("queries/q.json", r.alert("d", 80, newKey))
 	d.write("queries/reused.json", r.alert("c", 70, oldKey))
-	d.want(1, `query "d" would send the rows of query "c"`, "apply", "DIR", "--prune", "--from-now")
+	d.want(1, `rows that query "c" has sent`, "apply", "DIR", "--prune", "--from-now")
+}
+
+// TestRenamedAndChangedQueryRepeatsNoRows follows each remedy of the refusals.
+func TestRenamedAndChangedQueryRepeatsNoRows(t *testing.T) {
+	t.Parallel()
+	for _, start := range []string{`"earliest"`, `{"timestamp": 1}`} {
+		d := newDeployment(t)
+		write := func(file, name, filter string) {
+			d.write("queries/"+file, fmt.Sprintf(`{"name": %q, "source": {"topic": "heat", "start": %s}, "filter": %q,
+				"sink": {"topic": "sent"}}`, name, start, filter))
+		}
+		insert := func(v int, want string) {
+			d.want(0, "", "sql", fmt.Sprintf("INSERT INTO heat VALUES (%d)", v))
+			d.await("SELECT string_agg(v::text, ' ' ORDER BY v) FROM sent", "\n"+want+"\n")
+		}
+		d.write("a.sql", heatTable+"CREATE TABLE sent (v int)")
+		write("q.json", "a", "v > 0")
+		d.want(0, "applied", "apply", "DIR")
+		insert(5, "5")
+
+		write("q.json", "b", "v > 1")
+		for _, command := range []string{"diff", "apply"} {
+			d.want(1, `to run both, add a file for query "a"`, command, "DIR")
+			d.want(1, "change it only in a later run, or add --from-now", command, "DIR", "--prune")
+		}
+		d.want(4, `rows that query "a" has sent`, "diff", "DIR", "--prune", "--allow-loss")
+		write("a.json", "a", "v > 0")
+		d.want(4, "create query b", "diff", "DIR")
+		d.write("queries/a.json", "")
+		d.want(0, "renamed from a", "apply", "DIR", "--prune", "--from-now")
+		insert(6, "5 6")
+
+		write("q.json", "c", "v > 1")
+		d.want(0, "renamed from b", "apply", "DIR", "--prune")
+		write("q.json", "c", "v > 2")
+		d.want(0, "applied 1", "apply", "DIR", "--prune")
+		insert(7, "5 6 7")
+	}
+}
+
+// TestPruneKeepsRowsThatCannotBeComputedAgain: only the input of "total" has expired.
+func TestPruneKeepsRowsThatCannotBeComputedAgain(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	const total = "CREATE MATERIALIZED VIEW total AS SELECT sum(v) FROM heat"
+	d.write("a.sql", heatTable+"CREATE TABLE sent (v int)", "total.sql", total, "others.sql",
+		`CREATE MATERIALIZED VIEW copy WITH (sink.topic = 'sent') AS TABLE heat;
+		CREATE MATERIALIZED VIEW n AS SELECT count(*) FROM sent`)
+	d.want(0, "applied", "apply", "DIR")
+	d.want(0, "", "sql", "INSERT INTO heat VALUES (1), (2)")
+	d.await("SELECT * FROM total, n", "3,2")
+	d.want(0, "", "topic", "delete-before", "heat", "--partition", "0", "--offset", "1")
+	d.write("others.sql", "")
+	d.want(0, "applied 2", "apply", "DIR", "--prune")
+
+	renamed := strings.Replace(total, "total", "sums", 1)
+	for _, text := range []string{"", renamed + " WHERE v > 0", strings.Replace(total, "MATERIALIZED ", "", 1)} {
+		d.write("total.sql", text)
+		for _, command := range []string{"diff", "apply"} {
+			d.want(1, `the rows of query "total" cannot be computed again`, command, "DIR", "--prune")
+		}
+		d.want(4, "cannot be computed again", "diff", "DIR", "--prune", "--allow-loss")
+	}
+	d.write("total.sql", renamed)
+	d.want(0, "renamed from total", "apply", "DIR", "--prune")
+	d.await("TABLE sums", "\n3\n")
+	d.write("total.sql", "")
+	d.want(0, "drop materialized view sums", "apply", "DIR", "--prune", "--allow-loss")
 }
 
 // TestApplyRenamesQueryWithReaders deletes the input, so that only queries that keep their state have the right rows.
@@ -154,7 +222,7 @@ func TestReusedNameDoesNotRepeatRows(t *testing.T) {
 	d.await(sent, "\n11\n")
 	for _, names := range [][]string{{"b", "a"}, {"b", "c"}, {"c", "b", "a"}, {"b"}} {
 		writeCopies(d, names...)
-		d.want(1, `would send the rows of query "a" to their sink a second time`, "diff", "DIR", "--prune")
+		d.want(1, `rows that query "a" has sent; to rename a query, use --prune and a free name`, "diff", "DIR", "--prune")
 		d.want(4, `rows that query "a" has sent`, "diff", "DIR", "--prune", "--allow-loss")
 	}
 	for _, names := range [][]string{{"c", "b"}, {"c", "a"}, {"b", "a"}} {
@@ -163,6 +231,52 @@ func TestReusedNameDoesNotRepeatRows(t *testing.T) {
 	}
 	d.want(0, "", "sql", "INSERT INTO heat VALUES (2)")
 	d.await(sent, "\n1122\n")
+}
+
+func TestReusedNameOfAChangedQueryDoesNotRepeatRows(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	writeCopies(d, "a", "b")
+	d.want(0, "applied", "apply", "DIR")
+	d.want(0, "", "sql", "INSERT INTO heat VALUES (1)")
+	d.await("SELECT * FROM sent0, sent1", "1,1")
+	writeCopies(d, "b", "a")
+	d.write("copies.sql", strings.ReplaceAll(d.files(".")["copies.sql"], "FROM heat", "FROM heat WHERE v > 0"))
+	d.want(1, `rows that query "a" has sent`, "apply", "DIR")
+}
+
+func TestQueriesWithoutResultsMaySwapNames(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	writeCopies(d, "a", "b")
+	d.want(0, "applied", "apply", "DIR")
+	writeCopies(d, "b", "a")
+	d.want(0, "applied 2", "apply", "DIR", "--prune")
+}
+
+func TestApplyReplacesAQueryByAnother(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	write := func(high, all string) {
+		d.write("a.sql", heatTable+`CREATE TABLE alerts (v int); CREATE TABLE copies (v int);
+			CREATE MATERIALIZED VIEW `+all+` WITH (sink.topic = 'copies') AS TABLE heat`)
+		name, filter, _ := strings.Cut(high, ":")
+		d.write("queries/q.json", fmt.Sprintf(`{"name": %q, "source": {"topic": "heat"}, "filter": %q, "sink": {"topic": "alerts"}}`,
+			name, filter))
+	}
+	const values = "SELECT string_agg(v::text, ' ' ORDER BY v) FROM "
+	write("high:v > 0", "first")
+	d.want(0, "applied", "apply", "DIR")
+	d.want(0, "", "sql", "INSERT INTO heat VALUES (5), (-5)")
+	d.await(values+"alerts", "\n5\n")
+	d.await(values+"copies", "\n-5 5\n")
+	d.want(0, "", "query", "pause", "high")
+	write("low:v < 0", "second")
+	d.want(1, `rows that query "high" has sent`, "apply", "DIR", "--prune")
+	d.want(0, "second (renamed from first)\ndrop query high\ncreate query low\n", "apply", "DIR", "--prune", "--allow-loss")
+	d.want(0, "", "sql", "INSERT INTO heat VALUES (-7)")
+	d.await(values+"alerts", "\n-7 -5 5\n")
+	d.await(values+"copies", "\n-7 -5 5\n")
 }
 
 func TestConcurrentRunsRenameAndPrune(t *testing.T) {

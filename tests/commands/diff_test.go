@@ -103,12 +103,12 @@ func TestApplySchemaFiles(t *testing.T) {
 		exit             int
 	}{
 		{"subjects/users-value.AVSC", strings.Replace(user, "Place", "int", 1), "incompatible", 1},
-		{"subjects/x.avsc", "{", "cannot be applied: subjects/x.avsc:1: ", 0},
-		{"subjects/lib/money.proto", "", `imports "money.proto", which is not in the folder`, 0},
-		{"subjects/lib/money.proto", `import "orders-value.proto";`, "import each other", 0},
+		{"subjects/x.avsc", "{", "DIR/subjects/x.avsc:1: ", 1},
+		{"subjects/lib/money.proto", "", `imports "money.proto", which is not in the folder`, 1},
+		{"subjects/lib/money.proto", `import "orders-value.proto";`, "import each other", 1},
 		{"subjects/orders-value.avsc", user, "is also defined in", 1},
 		{"subjects/lib/unused.proto", money, "no schema imports it", 0},
-		{"topics/users.jsonc", `{"partitions": 2}`, "because topics/users.json defines", 0},
+		{"topics/users.jsonc", `{"partitions": 2}`, "is also defined in topics/users.json", 1},
 		{"topics/x.yaml", "partitions: 2", `"topics/x.yaml" is left out`, 0},
 		{"x.proto", money, `"x.proto" is left out`, 0},
 		{"x.jsonc", "{}", `"x.jsonc" is left out`, 0},

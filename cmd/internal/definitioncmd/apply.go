@@ -69,15 +69,13 @@ running it again continues. Tables, topics, sources and subjects are never dropp
 func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *cobra.Command {
 	c.RunE = r.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
 		r.client, r.folder = c, args[0]
-		var leftOut []string
-		if r.files, leftOut, err = readFolder(r.folder); err != nil {
+		if r.files, r.leftOut, err = readFolder(r.folder); err != nil {
 			return err
 		}
-		r.warnOfLeftOut(leftOut...)
-		if err = run(cmd.Context()); r.leaveOutSchemas(err) {
-			err = run(cmd.Context())
+		if r.Format == output.FormatTable { // with -o json or -o yaml, the warnings are part of the output
+			r.Warn(r.leftOut...)
 		}
-		return r.withProblems(err)
+		return r.withProblems(run(cmd.Context()))
 	})
 	c.Flags().StringVar(&r.options.Prefix, "prefix", "", prefixUsage)
 	c.Flags().BoolVar(&r.options.Prune, "prune", false, "drop the plain views and queries that have no file")
@@ -85,26 +83,6 @@ func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *c
 	cli.AllowLossFlag(c.Flags(), &r.options.AllowLoss)
 	r.ClientFlags(c)
 	return c
-}
-
-// leaveOutSchemas reports whether err refuses the size of the request, and the folder has schema files that can be left
-// out. It may have a copy of another repository's schemas, which release 0.6 skipped.
-func (r *applyRun) leaveOutSchemas(err error) bool {
-	others := slices.DeleteFunc(slices.Clone(r.files), func(f client.DefinitionFile) bool { return isSchemaFile(f.Path) })
-	refused, ok := errors.AsType[*client.Error](err)
-	if !ok || refused.Code != "body_too_large" || len(others) == 0 || len(others) == len(r.files) {
-		return false
-	}
-	r.files = others
-	r.warnOfLeftOut("the files *.avsc and *.proto are left out, because the folder is too large for one request")
-	return true
-}
-
-func (r *applyRun) warnOfLeftOut(warnings ...string) {
-	r.leftOut = append(r.leftOut, warnings...)
-	if r.Format == output.FormatTable { // with -o json or -o yaml, the warnings are part of the output
-		r.Warn(warnings...)
-	}
 }
 
 func (r *applyRun) diff(ctx context.Context) error {

@@ -98,15 +98,8 @@ const definitionPatterns = "*.sql, *.json, *.jsonc, subjects/*.avsc or subjects/
 
 // isDefinitionFile reports whether a file can hold definitions. path is relative to the folder, with slashes.
 func isDefinitionFile(path string) bool {
-	return isRequiredFile(path) || hasExtension(path, ".jsonc") || isSchemaFile(path)
-}
-
-// isRequiredFile reports whether a problem with a file fails the command. Release 0.6 skipped all other files, so
-// folders for it may have invalid ones.
-func isRequiredFile(path string) bool { return hasExtension(path, ".sql", ".json") }
-
-func isSchemaFile(path string) bool {
-	return hasExtension(path, ".avsc", ".proto") && strings.HasPrefix(path, "subjects/")
+	return hasExtension(path, ".sql", ".json", ".jsonc") ||
+		hasExtension(path, ".avsc", ".proto") && strings.HasPrefix(path, "subjects/")
 }
 
 func hasExtension(path string, extensions ...string) bool {
@@ -143,13 +136,6 @@ func readFolder(folder string) (files []client.DefinitionFile, warnings []string
 			return nil
 		}
 		text, err := input.ReadText(full)
-		if err != nil && !isRequiredFile(path) {
-			warnings = append(warnings, fmt.Sprintf("file %q is left out, because it cannot be read: %v", path, err))
-			if isSchemaFile(path) {
-				return nil
-			}
-			err = nil // send it empty, so that the node does not prune a query that it may define
-		}
 		files = append(files, client.DefinitionFile{Path: path, Text: string(text)})
 		return err
 	})

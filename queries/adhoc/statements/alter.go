@@ -146,7 +146,10 @@ func (e *execution) replaceTable(ctx context.Context, name string, edit func(*sq
 		if err = cmp.Or(err, present.CheckAlteration(next, hasRecords)); err != nil || !hasRecords {
 			return next, err
 		}
-		return next, e.checkRecords(ctx, present, next)
+		if err := e.checkRecords(ctx, present, next); err != nil || e.converged == nil {
+			return next, err
+		}
+		return next, e.checkRemovedColumns(ctx, present, next)
 	}
 	return e.redefine(ctx, sql.KindTable, change.Redefinition{Name: name, Declare: declare, Replace: true})
 }
@@ -194,9 +197,11 @@ func (e *execution) checkRecords(ctx context.Context, present, next *sqltable.De
 			}
 		}
 	}
-	misfit := e.readColumns(ctx, &after, stricter)
-	if isAboutRow(misfit) && existing != nil && isAboutRow(e.readColumns(ctx, before, existing)) {
-		return nil
+	_, misfit := e.readColumns(ctx, &after, stricter)
+	if isAboutRow(misfit) && existing != nil {
+		if _, earlier := e.readColumns(ctx, before, existing); isAboutRow(earlier) {
+			return nil
+		}
 	}
 	return misfit
 }
@@ -207,21 +212,30 @@ func isAboutRow(err error) bool {
 	return e != nil && (e.Code[:2] == "22" || e.Code[:2] == "23")
 }
 
-// readColumns decodes some columns in all rows of a table.
-func (e *execution) readColumns(ctx context.Context, d *sqltable.Definition, columns []string) error {
+// readColumns decodes some columns in all rows of a table. It returns those that are not null in some row.
+func (e *execution) readColumns(
+	ctx context.Context, d *sqltable.Definition, columns []string,
+) (filled []string, _ error) {
 	outputs := make([]string, len(columns))
 	for i, name := range columns {
 		outputs[i] = "max(octet_length(" + scalar.QuoteName(name) + "::text))"
 	}
 	s, err := sql.ParseSelect("SELECT " + strings.Join(outputs, ", ") + " FROM t")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	only := sqltable.ResolverFunc(func(sqltable.Request) (*sqltable.Definition, error) { return d, nil })
 	q := bound{catalog: sqltable.NewCatalog(only, true)}
 	if q.Query, err = sql.Bind(s, sql.Options{Catalog: q.catalog, Once: true, Now: e.now}); err == nil {
 		e.writes = true // it has to see the newest rows, even in a transaction
-		_, err = e.rows(ctx, q, func([]codecs.Value) error { return nil })
+		_, err = e.rows(ctx, q, func(row []codecs.Value) error {
+			for i, name := range columns {
+				if row[i].Kind != codecs.Null {
+					filled = append(filled, name)
+				}
+			}
+			return nil
+		})
 	}
-	return sqlstate.Moved(err, math.MinInt32)
+	return filled, sqlstate.Moved(err, math.MinInt32)
 }

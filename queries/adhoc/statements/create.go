@@ -68,9 +68,6 @@ func (e *execution) convergeTable(ctx context.Context, d *sqltable.Definition) e
 		d.MadeTopic = e.MadeTopic
 		return e.redefine(ctx, sql.KindTable, change.Redefinition{Name: d.Name, Declare: constant(d)})
 	}
-	if err := e.warnOfRemovedColumns(ctx, present, d); err != nil {
-		return err
-	}
 	return e.replaceTable(ctx, d.Name, func(next *sqltable.Definition) error {
 		next.Key, next.KeyName, next.Changes, next.Options = d.Key, d.KeyName, d.Changes, d.Options
 		if d.Columns != nil { // otherwise they have been inferred

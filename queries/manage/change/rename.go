@@ -94,6 +94,9 @@ func (s *Service) IsReproducible(q *catalogue.Query) bool {
 	return err == nil && len(q.Sinks) == 0 && !slices.ContainsFunc(all, loses)
 }
 
+// MissingRecords says why the rows of q could not be computed again, or returns "".
+func (s *Service) MissingRecords(q *catalogue.Query) string { return s.losses.MissingRecords(q) }
+
 // nameChange renames a query within catalogue entries: its own entry, and those of its downstream queries. The field
 // first is the name with which the query was originally created.
 type nameChange struct{ from, to, first string }

@@ -129,6 +129,12 @@ func (l Losses) Of(q, next *catalogue.Query, erased string) string {
 	return cmp.Or(records, repeats)
 }
 
+// MissingRecords says why a new run of q could not read all records that q has read, or returns "".
+func (l Losses) MissingRecords(q *catalogue.Query) string {
+	records, _ := l.of(q, q, "", nil)
+	return records
+}
+
 // of returns the two kinds of losses of Of. The queries in rerun write their results again, so those are complete.
 func (l Losses) of(q, next *catalogue.Query, erased string, rerun []string) (records, repeats string) {
 	if q.Unreadable != nil || next.Unreadable != nil {
