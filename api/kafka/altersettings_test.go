@@ -1,9 +1,13 @@
 package kafka
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/log/bus"
 	"leat/log/bus/tiersettings"
@@ -51,6 +55,34 @@ func TestDisabledCopyingOverridesTier(t *testing.T) {
 			if (tiersettings.Of(s).Tier == bus.Off) != (disabled == "true") {
 				t.Errorf("%+v gives %+v", s, tiersettings.Of(s))
 			}
+		}
+	}
+}
+
+// tieredNode shows all partitions with records in the object store.
+type tieredNode struct{ Node }
+
+func (n tieredNode) LatestPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
+	p, err := n.Node.LatestPartition(ctx, topic, partition)
+	p.TieredBytes = 1
+	return p, err
+}
+
+// TestDeleteOnDisable: a change after which Kafka would delete the remote records is refused, because they would stay.
+func TestDeleteOnDisable(t *testing.T) {
+	t.Parallel()
+	c := newRig(t, func(s *Server) { s.config.Node = tieredNode{s.config.Node} }).dial(t, "boss")
+	for _, step := range []struct {
+		name, value string
+		refused     bool
+	}{
+		{deleteOnDisable, "true", false}, {tiersettings.Tier, "false", true}, {tiersettings.CopyDisabled, "true", false},
+		{deleteOnDisable, "false", false}, {tiersettings.Tier, "false", false}, {deleteOnDisable, "true", true},
+	} {
+		q := example(kmsg.IncrementalAlterConfigs, 1, "payroll", "").(*kmsg.IncrementalAlterConfigsRequest)
+		q.Resources[0].Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: step.name, Value: &step.value}}
+		if codes := errorCodes(c.must(q)); slices.Contains(codes, kerr.InvalidConfig.Code) != step.refused {
+			t.Errorf("%+v: %v", step, codes)
 		}
 	}
 }
