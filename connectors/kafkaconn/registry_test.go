@@ -100,6 +100,35 @@ func TestRegistryErrorsHaveNoHeaders(t *testing.T) {
 	}
 }
 
+func TestRegistrySecretsStayWithTheirHost(t *testing.T) {
+	testenv.VirtualTime(t, func(t *testing.T) {
+		network := simnet.New(1)
+		server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			own := r.Host == serverIP+":80"
+			if (r.Header.Get("X-Api-Key") != "") != own || (r.Header.Get("Authorization") != "") != own {
+				t.Errorf("%s%s gets %v", r.Host, r.URL, r.Header)
+			}
+			switch r.URL.Path {
+			case "/subjects":
+				http.Redirect(w, r, "/moved", http.StatusFound)
+			case "/moved":
+				http.Redirect(w, r, "http://"+foreignIP+"/last", http.StatusFound)
+			default:
+				_, _ = io.WriteString(w, "[]")
+			}
+		})}
+		for _, ip := range []string{serverIP, foreignIP} {
+			go server.Serve(must(boot(t, network, ip).Listen(ip + ":80")))
+		}
+		t.Cleanup(func() { server.Close() })
+		address := "a=http://" + login + serverIP + ":80?header.X-Api-Key=" + secret
+		all := must(Parse("a=kafka://"+serverIP, address, Machine{Dial: boot(t, network, nodeIP).DialContext}))
+		if err := must(all.Get("a")).Registry().Ping(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestRegistryFailover(t *testing.T) {
 	testenv.VirtualTime(t, func(t *testing.T) {
 		r := script{"GET /subjects?limit=1": "200 []"}.serve(t, login+frozenIP+",")

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"leat/internal/usertext"
@@ -26,6 +27,8 @@ type transport struct {
 	useTLS        bool
 	ca, cert, key string // files, each optional
 	caOption      string // the name of the option for ca
+	// lastPair is the last certificate that could be read. The field is nil without cert.
+	lastPair *atomic.Pointer[tls.Certificate]
 }
 
 func (a *address) hasTLSFiles() bool { return a.options["ca"]+a.options["cert"]+a.options["key"] != "" }
@@ -39,6 +42,9 @@ func newTransport(a *address, useTLS bool, dial Dialer) (transport, error) {
 		return t, errors.New("the options ca, cert and key need TLS")
 	case (t.cert == "") != (t.key == ""):
 		return t, errors.New("the options cert and key have to be given together; they may name the same file")
+	}
+	if t.cert != "" {
+		t.lastPair = new(atomic.Pointer[tls.Certificate])
 	}
 	_, err := t.loadTLS()
 	return t, err
@@ -107,6 +113,17 @@ func (t transport) loadTLS() (*tls.Config, error) {
 	if t.cert == "" {
 		return config, nil
 	}
+	pair, err := t.readPair()
+	if err == nil {
+		t.lastPair.Store(pair)
+	} else if pair = t.lastPair.Load(); pair == nil || time.Now().After(pair.Leaf.NotAfter) {
+		return nil, err
+	}
+	config.Certificates = []tls.Certificate{*pair} // a valid certificate outlasts a renewal that is incomplete
+	return config, nil
+}
+
+func (t transport) readPair() (*tls.Certificate, error) {
 	cert, err := readPEM("cert", t.cert)
 	if err != nil {
 		return nil, err
@@ -119,8 +136,7 @@ func (t transport) loadTLS() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cert and key: %w", err)
 	}
-	config.Certificates = []tls.Certificate{pair}
-	return config, nil
+	return &pair, nil
 }
 
 func readPEM(option, file string) ([]byte, error) {

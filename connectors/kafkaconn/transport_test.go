@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"leat/internal/testenv"
 )
@@ -24,5 +25,26 @@ func TestClientCertificateAfterItsChain(t *testing.T) {
 		if _, err := c.Check(t.Context()); err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+func TestClientCertificateOutlastsAFailedRenewal(t *testing.T) {
+	testenv.VirtualTime(t, func(t *testing.T) {
+		own, config := selfSigned(t, serverIP)
+		config.ClientAuth = tls.RequireAndVerifyClientCert
+		key := filepath.Join(t.TempDir(), "key.pem")
+		if err := os.Link(own, key); err != nil {
+			t.Fatal(err)
+		}
+		c := connectTo(t, fakeBroker{tls: config}, "HOST?ca="+own+"&cert="+own+"&key="+key)
+		if err := os.Remove(key); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Check(t.Context()); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(2 * 365 * 24 * time.Hour)
+		_, err := c.Check(t.Context())
+		wantError(t, err, "key.pem")
 	})
 }
