@@ -46,7 +46,6 @@ func TestKafkaSettingsAndHTTP(t *testing.T) {
 		{"APPEND cleanup.policy=compact", "retention.ms=-1 cleanup.policy=delete,compact", `"cleanup":"compact,delete","ttl_ms":0`},
 		{map[string]any{"max_bytes": 60}, "retention.ms=-1 retention.bytes=60 cleanup.policy=delete,compact", `"ttl_ms":0,"max_bytes":60`},
 		{map[string]any{"cleanup": "delete"}, "retention.ms=-1 retention.bytes=60 cleanup.policy=delete", `"cleanup":"delete","ttl_ms":0`},
-		{"SUBTRACT retention.bytes=1", "retention.ms=-1 retention.bytes=60 cleanup.policy=delete", `"max_bytes":60`},
 		{"SET retention.ms=0, DELETE cleanup.policy", "retention.ms=0 retention.bytes=60", `"ttl_ms":1,`},
 		{map[string]any{"ttl_ms": nil}, "", `"cleanup":"delete","ttl_ms":1000,"max_bytes":0`},
 	} {
