@@ -13,5 +13,10 @@ func (osFS) Space(dir string) (free, total int64, err error) {
 	if err := syscall.Statfs(dir, &s); err != nil {
 		return 0, 0, fmt.Errorf("measure the free space of %s: %w", dir, err)
 	}
-	return int64(s.Bavail) * int64(s.Bsize), int64(s.Blocks) * int64(s.Bsize), nil
+	free, total = spaceOf(&s)
+	return free, total, nil
+}
+
+func spaceOf(s *syscall.Statfs_t) (free, total int64) {
+	return int64(s.Bavail) * blockBytes(s), int64(s.Blocks) * blockBytes(s)
 }

@@ -18,7 +18,7 @@ var (
 // unsimulated has the code of a node that may use the real machine, as prefixes of paths, by reason.
 var unsimulated = map[string]string{
 	"it implements the real machine": "cmd/server/machine.go cmd/server/process.go cmd/server/openfiles_ " +
-		"cmd/server/uptime_ log/osfs log/space.go log/advice_ cluster/bootid_",
+		"cmd/server/uptime_ log/osfs log/space log/advice_",
 	"it selects the real machine unless it is given another one": "cluster/config.go cluster/raftlog/store.go " +
 		"cluster/host/files.go queries/node/localstore/adapter.go",
 	"it tunes a connection if that is a socket": "api/gate/socket_ cluster/peer/tcp_",

@@ -292,7 +292,7 @@ func (d *smallDisk) leave(free int64) {
 	d.check(syscall.Statfs(d.path, &disk))
 	info, err := file.Stat()
 	d.check(err)
-	size := max(1, info.Size()+int64(disk.Bavail)*disk.Bsize-free)
+	size := max(1, info.Size()+int64(disk.Bavail)*disk.Frsize-free)
 	d.check(file.Truncate(size))
 	d.check(syscall.Fallocate(int(file.Fd()), 0, 0, size))
 }

@@ -9,11 +9,12 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
+	"leat/cluster/disk"
 	"leat/internal/testenv"
+	"leat/log"
 	"leat/tests/history"
 )
 
@@ -60,11 +61,11 @@ func mountDisk(t *testing.T, size int64) string {
 // free is the room that is left on a disk.
 func free(t *testing.T, at string) int64 {
 	t.Helper()
-	var s syscall.Statfs_t
-	if err := syscall.Statfs(at, &s); err != nil {
+	free, _, err := log.OS().(disk.StatFS).Space(at)
+	if err != nil {
 		t.Fatal(err)
 	}
-	return int64(s.Bavail) * int64(s.Bsize)
+	return free
 }
 
 // fill leaves only so much room on a disk; the function it returns gives it back.
