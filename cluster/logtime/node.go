@@ -7,7 +7,8 @@
 //  1. At the start, a lone node takes its wall clock. A member of a cluster first asks the others, see startDistance.
 //  2. If the wall clocks of a majority of the members are all ahead of it, or all behind it, it moves to the nearest
 //     of them at once.
-//  3. If that is true only of most of the reachable nodes, or of a lone node, it moves after BelieveAfter.
+//  3. If that is true only of most of the reachable nodes, or of a lone node, it moves by the smallest distance that
+//     they have had during the last BelieveAfter.
 //
 // A ShardClock derives the log time of a shard from the node's time. Log time never decreases. While it is ahead of
 // the node's time, it advances at half speed, so that timeouts still end and the distance shrinks.
@@ -51,6 +52,7 @@ type NodeClock struct {
 	answered *time.Duration // the uptime at the first answer of another member; nil before it
 	guessed  bool           // no majority has confirmed the time that was chosen at the start
 	doubt    doubt
+	lasting  lasting
 }
 
 // state is the result of the last comparison of the wall clock with the uptime.
@@ -186,7 +188,8 @@ func (c *NodeClock) start(s *state, survey *Survey) {
 	}
 	if distance, ok := survey.startDistance(s, waited); ok {
 		s.correction += distance
-		s.isSet, c.guessed, c.doubt = true, !agree(survey.walls(s), survey.majority()), doubt{}
+		s.isSet, c.guessed = true, !agree(survey.walls(s), survey.majority())
+		c.doubt, c.lasting = doubt{}, nil
 	}
 }
 
@@ -203,14 +206,17 @@ func (c *NodeClock) follow(s *state, survey *Survey) {
 	}
 	// Only samples from after the doubt count for a majority. An older one may show a jump that has been corrected.
 	confirmed := sharedDistance(survey.askedAfter(c.doubt.since).walls(s), survey.majority())
+	c.lasting.add(distance, s.uptime)
 	switch {
 	case distance == 0:
 		c.doubt = doubt{}
 		c.guessed = c.guessed && !agree(walls, survey.majority())
 	case confirmed != 0 && !survey.isLone():
-		s.correction, c.doubt = s.correction+confirmed, doubt{}
-	case s.uptime-c.doubt.since >= BelieveAfter:
-		s.correction, c.doubt = s.correction+distance, doubt{}
+		s.correction, c.doubt, c.lasting = s.correction+confirmed, doubt{}, nil
+	default:
+		if believed := c.lasting.take(s.uptime - BelieveAfter); believed != 0 {
+			s.correction, c.doubt = s.correction+believed, doubt{distance - believed, s.uptime}
+		}
 	}
 	s.maybeSlow = c.doubt.distance > tolerance
 }

@@ -239,14 +239,53 @@ func TestOutdatedSampleMakesNoMajority(t *testing.T) {
 	}
 }
 
-// TestChangingJumpIsNotBelieved: the ten minutes begin again with each jump.
-func TestChangingJumpIsNotBelieved(t *testing.T) {
+// TestChangingJump: a lone node follows the smallest distance of the last ten minutes.
+func TestChangingJump(t *testing.T) {
 	t.Parallel()
-	w := newWorld(0)
-	w.startAll()
-	w.jump(BelieveAfter-second, time.Minute)
-	w.jump(time.Minute, 1000*hour)
-	w.check(t, 0, 0)
+	const minute = time.Minute
+	type offsets = []time.Duration // each lasts four minutes
+	for name, c := range map[string]struct {
+		offsets  offsets
+		believed time.Duration
+	}{
+		"grows":            {offsets{minute, 1000 * hour, 1000 * hour}, minute},
+		"grows, and stays": {offsets{minute, hour, hour, hour}, hour},
+		"shrinks":          {offsets{hour, hour, minute}, minute},
+		"dips":             {offsets{hour, minute, hour}, minute},
+		"grows backward":   {offsets{-minute, -hour, -hour}, -minute},
+		"is interrupted":   {offsets{hour, hour, 0, hour, hour}, 0},
+		"changes its sign": {offsets{hour, hour, -hour, -hour, hour}, 0},
+	} {
+		w := newWorld(0)
+		w.startAll()
+		for _, offset := range c.offsets {
+			w.jump(4*minute, offset)
+		}
+		if got := wallBetween(w.now(), w.nodes[0].node.Now()); got != c.believed {
+			t.Errorf("%s: the node's time is %s ahead, want %s", name, got, c.believed)
+		}
+	}
+}
+
+// TestSteppedClock: a wall clock that is stepped every 30 seconds, as in WSL 2, is followed at a constant distance.
+func TestSteppedClock(t *testing.T) {
+	t.Parallel()
+	const every = 30 * second
+	for _, step := range []time.Duration{second / 5, second, 3 * second, -second, -3 * second} {
+		w := newWorld(0)
+		w.startAll()
+		m := w.nodes[0]
+		for range 2 * hour / every {
+			w.jump(every, m.offset+step)
+		}
+		if behind, want := -m.shard.Offset(), step*(BelieveAfter/every); (behind - want).Abs() > 2*precision {
+			t.Errorf("with steps of %s, log time is %s behind the clock, want %s", step, behind, want)
+		}
+		w.run(BelieveAfter + time.Minute)
+		if behind := -m.shard.Offset(); behind.Abs() > 2*precision {
+			t.Errorf("after steps of %s have ended, log time is %s behind the clock", step, behind)
+		}
+	}
 }
 
 // TestNowBetweenComparisons: the first reading after a jump ignores it, and the first one after sleep includes it.
