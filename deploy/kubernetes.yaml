@@ -1,6 +1,6 @@
 # A cluster of three nodes, at http://leat.leat:1109 for the pods of the Kubernetes cluster. Before
 # "kubectl apply" it needs a namespace, a token and the certificates that the nodes show each other;
-# docs/operations/install.md has the commands. It needs Kubernetes 1.30 or later.
+# docs/operations/install.md has the commands. It needs Kubernetes 1.30 or later, and three machines.
 apiVersion: v1
 kind: Service
 metadata:
@@ -58,12 +58,12 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false # they would replace LEAT_PORT of the image
       # Each on a machine of its own, so that the loss of one leaves a majority. While a machine is drained, its pod waits.
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: DoNotSchedule
-          labelSelector:
-            matchLabels: {app.kubernetes.io/name: leat}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: leat}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

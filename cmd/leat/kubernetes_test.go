@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -21,7 +22,18 @@ type manifest struct {
 		Replicas    int
 		ServiceName string `yaml:"serviceName"`
 		Template    struct {
-			Spec struct {
+			Metadata struct{ Labels map[string]string }
+			Spec     struct {
+				Affinity struct {
+					Apart struct {
+						Required []struct {
+							TopologyKey string `yaml:"topologyKey"`
+							Selector    struct {
+								Labels map[string]string `yaml:"matchLabels"`
+							} `yaml:"labelSelector"`
+						} `yaml:"requiredDuringSchedulingIgnoredDuringExecution"`
+					} `yaml:"podAntiAffinity"`
+				}
 				Containers []struct {
 					Env []struct{ Name, Value string }
 				}
@@ -30,8 +42,8 @@ type manifest struct {
 	}
 }
 
-// TestKubernetesManifests checks that each variable in the manifest is a setting, and that LEAT_NODES lists each pod
-// under its DNS name.
+// TestKubernetesManifests checks that each variable in the manifest is a setting, that LEAT_NODES lists each pod under
+// its DNS name, and that no machine gets two pods. A spread constraint would allow that if there are fewer than three.
 func TestKubernetesManifests(t *testing.T) {
 	t.Parallel()
 	file, err := os.Open("../../deploy/kubernetes.yaml")
@@ -48,6 +60,11 @@ func TestKubernetesManifests(t *testing.T) {
 		}
 		if m.Kind != "StatefulSet" {
 			continue
+		}
+		apart, labels := m.Spec.Template.Spec.Affinity.Apart.Required, m.Spec.Template.Metadata.Labels
+		if len(apart) != 1 || apart[0].TopologyKey != "kubernetes.io/hostname" || len(labels) == 0 ||
+			!maps.Equal(apart[0].Selector.Labels, labels) {
+			t.Errorf("the anti-affinity %+v does not keep pods with the labels %v apart", apart, labels)
 		}
 		var want, got []string
 		for i := range m.Spec.Replicas {
