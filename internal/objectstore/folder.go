@@ -23,15 +23,18 @@ type folder struct {
 
 func (f *folder) path(name string) string { return filepath.Join(f.dir, filepath.FromSlash(name)) }
 
-func (f *folder) put(ctx context.Context, name string, write func(io.Writer) error) error {
-	mode, dirMode := fs.FileMode(0o666), fs.FileMode(0o777)
+func (f *folder) dirMode() fs.FileMode {
 	if f.private {
-		mode, dirMode = 0o600, 0o700
+		return 0o700
 	}
-	if err := diskfile.MakeDirs(filepath.Dir(f.path(name)), dirMode); err != nil {
+	return 0o777
+}
+
+func (f *folder) put(ctx context.Context, name string, write func(io.Writer) error) error {
+	if err := diskfile.MakeDirs(filepath.Dir(f.path(name)), f.dirMode()); err != nil {
 		return err
 	}
-	return diskfile.ReplaceAs(f.path(name), mode, func(to io.Writer) error {
+	return diskfile.ReplaceAs(f.path(name), f.dirMode()&^0o111, func(to io.Writer) error {
 		if err := write(to); err != nil {
 			return err
 		}

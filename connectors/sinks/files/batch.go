@@ -232,7 +232,7 @@ func (s *splitter) split(result, logKey []byte, withdrawn bool, offset log.Offse
 		}
 		var exact bool
 		s.folder = append(append(s.folder, name...), '=')
-		most := min(maxFolderBytes, maxFoldersBytes/len(s.names)) - len(name) - len("=/")
+		most := valueBytes(name, len(s.names))
 		if s.folder, exact = appendFolderValue(s.folder, s.values[i], s.types[i], most); !exact && s.strips {
 			s.addMember(name, s.values[i])
 		}
@@ -276,6 +276,18 @@ const (
 	hashBytes                       = 8
 )
 
+// valueBytes returns the room for the value in the name of a member's folder, which is one of so many levels.
+func valueBytes(member string, levels int) int {
+	return min(maxFolderBytes, maxFoldersBytes/levels) - len(member) - len("=/")
+}
+
+func appendEscaped(dst []byte, c rune) []byte {
+	for _, b := range []byte(string(c)) {
+		dst = append(dst, '%', "0123456789ABCDEF"[b>>4], "0123456789ABCDEF"[b&15])
+	}
+	return dst
+}
+
 // appendFolderValue appends a value in the notation of Hive, in at most so many bytes. value is JSON, or nil if the
 // member is missing. exact is false if a reader cannot tell the value from the result.
 func appendFolderValue(dst, value []byte, of parquetfile.Type, most int) (_ []byte, exact bool) {
@@ -289,8 +301,9 @@ func appendFolderValue(dst, value []byte, of parquetfile.Type, most int) (_ []by
 	if rawjson.IsNumber(value) {
 		text = timeInFolder(text, of)
 	}
-	// Some readers take the text NULL for null too.
-	reserved := text == nullFolder || text == emptyFolder || strings.EqualFold(text, "null")
+	// Some readers take the text NULL for null too, and some file systems ignore case.
+	reserved := strings.EqualFold(text, nullFolder) || strings.EqualFold(text, emptyFolder) ||
+		strings.EqualFold(text, "null")
 	from, short := len(dst), len(dst) // short is where a hash would begin
 	for i, c := range text {
 		plain := unicode.IsLetter(c) || unicode.IsDigit(c) || c == '-' || c == '_' ||
@@ -298,9 +311,7 @@ func appendFolderValue(dst, value []byte, of parquetfile.Type, most int) (_ []by
 		if plain && (i > 0 || !reserved) {
 			dst = utf8.AppendRune(dst, c)
 		} else {
-			for _, b := range []byte(string(c)) {
-				dst = append(dst, '%', "0123456789ABCDEF"[b>>4], "0123456789ABCDEF"[b&15])
-			}
+			dst = appendEscaped(dst, c)
 		}
 		switch length := len(dst) - from; {
 		case length > most:

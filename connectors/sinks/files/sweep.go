@@ -192,6 +192,9 @@ func (t *writer) writeDeletions(
 		if err := t.record(ctx); err != nil {
 			return err
 		}
+		if err := t.separate(ctx, full, t.store.ClaimFolders); err != nil {
+			return err
+		}
 		if repeated {
 			t.deleteUnfinished(ctx, full.files)
 		}

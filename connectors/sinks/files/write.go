@@ -37,8 +37,8 @@ func (p *progress) hasFiles() bool { return p.End > 0 || p.Sweep != nil }
 // writer writes rows to files.
 //
 // Rows wait in the log. A batch and its columns are recorded in the progress before its first file is written, and the
-// names and contents of the files follow from that record alone. So a repeated attempt, or a late one by a node that no
-// longer runs the query, replaces a file by an equal one.
+// names and contents of the files follow from that record (see also separate). So a repeated attempt, or a late one by
+// a node that no longer runs the query, replaces a file by an equal one.
 type writer struct {
 	sink.Config
 	*options
@@ -226,6 +226,9 @@ func (t *writer) begin(ctx context.Context, end log.Offset) error {
 	if err := t.record(ctx); err != nil {
 		return err
 	}
+	if err := t.separate(ctx, b, t.store.ClaimFolders); err != nil {
+		return err
+	}
 	return t.finish(ctx, b)
 }
 
@@ -233,6 +236,9 @@ func (t *writer) begin(ctx context.Context, end log.Offset) error {
 func (t *writer) resume(ctx context.Context) error {
 	b, err := t.load(t.saved.End, 0)
 	if err != nil {
+		return err
+	}
+	if err := t.separate(ctx, b, t.store.ClaimFolders); err != nil {
 		return err
 	}
 	t.deleteUnfinished(ctx, b.files[t.saved.Files:min(len(b.files), t.saved.Files+filesPerStep)])
