@@ -118,7 +118,7 @@ func (g *group) wantHeaders(i, records int) {
 func (c *Config) stoppedIndex(t *testing.T) uint64 {
 	t.Helper()
 	whole := c.withDefaults()
-	m := fsm.New(fsm.Config{Shard: 2, Dir: c.Dir + "/shards/2", FS: whole.FS, BootID: whole.BootID})
+	m := fsm.New(fsm.Config{Shard: 2, Dir: c.Dir + "/shards/2", FS: whole.FS})
 	index, err := m.Open(nil)
 	if err != nil {
 		t.Fatal(err)

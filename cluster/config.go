@@ -29,9 +29,6 @@ type Config struct {
 	// Unpacker decodes packed batches, which are stored as their producer sent them, into records for readers. If any
 	// node of a cluster has an Unpacker, all need one.
 	Unpacker *log.Unpacker
-	// BootID identifies the boot of the machine. Unsynced writes survive in the page cache until the next boot. The
-	// default is the kernel's boot ID. If there is none, every start is treated like one after a power cut.
-	BootID string
 	// NodeID is the name of this node among Members.
 	NodeID string
 	// Members are all nodes of the cluster, including this one. With fewer than two, the node runs alone, and NodeID,
@@ -91,8 +88,8 @@ type Config struct {
 	// bytes of memory plus the group's name.
 	MaxGroups int
 	// CheckpointEvery is how often the node makes its state durable in the background, 2 s by default. It limits how
-	// many entries have to be applied again at a start after a power cut; it does not affect durability. While
-	// many partitions change, the interval is up to five times as long.
+	// many entries have to be applied again at a start; it does not affect durability. While many partitions change,
+	// the interval is up to five times as long.
 	CheckpointEvery time.Duration
 	// CompareEvery is the interval at which the leader of a shard proposes a comparison of the replicas, and at which the
 	// leader of the metadata shard compares the topics with the stored partitions. It is 30 s by default.
@@ -162,9 +159,6 @@ func (c Config) withDefaults() Config {
 	if c.Dialer == nil {
 		c.Dialer = new(net.Dialer)
 	}
-	if c.BootID == "" {
-		c.BootID = kernelBootID(c.Clock)
-	}
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}
@@ -191,18 +185,6 @@ func orDefault[T ~int | ~int64](v, def T) T {
 		return def
 	}
 	return v
-}
-
-// kernelBootID returns the ID of the current boot, which Linux and macOS provide. If there is none, it returns the
-// current time, which differs at every start.
-func kernelBootID(clock func() time.Time) string {
-	if id, err := readBootID(); err == nil && id != "" {
-		return id
-	}
-	if clock == nil {
-		clock = time.Now
-	}
-	return clock().UTC().Format(time.RFC3339Nano)
 }
 
 // checkForeignSettings returns an error if the working directory has configuration files of dragonboat. Dragonboat

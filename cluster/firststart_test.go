@@ -30,13 +30,13 @@ func testCrashDuringFirstStart(t *testing.T) {
 		defer mu.Unlock()
 		all = append(all, interruption{op, disk.Clone(), disk.Crash()})
 	})
-	must(t, start(t, Config{Dir: dir, FS: disk, BootID: "first"}).stop())
+	must(t, start(t, Config{Dir: dir, FS: disk}).stop())
 
 	for i := 1; i < len(all); i += testenv.Stride(16) {
 		before, left := all[i].before, all[i].killed
-		must(t, start(t, Config{Dir: dir, FS: all[i].cut, BootID: "second"}).stop())
+		must(t, start(t, Config{Dir: dir, FS: all[i].cut}).stop())
 
-		r := start(t, Config{Dir: dir, FS: left, BootID: "first"})
+		r := start(t, Config{Dir: dir, FS: left})
 		if lost := volatileDirectory(left, dir); lost != "" {
 			t.Errorf("after a kill before %v and a restart, a power cut loses %s", before, lost)
 		}
@@ -47,7 +47,7 @@ func testCrashDuringFirstStart(t *testing.T) {
 		after := left.Crash()
 		must(t, r.stop())
 
-		r = start(t, Config{Dir: dir, FS: after, BootID: "second"})
+		r = start(t, Config{Dir: dir, FS: after})
 		if _, ok := r.Topic("orders"); !ok || !slices.Equal(r.values(t, "orders", 0), []string{"paid"}) {
 			t.Errorf("after a kill before %v and a restart, a power cut loses a record", before)
 		}

@@ -382,7 +382,6 @@ func testLostPayloadOfACompactedTopic(t *testing.T) {
 	must(t, r.stop())
 	disk.dead.Store(false)
 	file := damagePayload(t, c.Dir, 0, payloadDamages()["wrong byte"])
-	c.BootID = "after a power cut"
 	_, err = Open(ctx, c)
 	wantFault(t, err, fault.Corrupt, "raft_log_corrupt")
 	if fault.As(err).Detail["file"] != file {

@@ -130,7 +130,7 @@ func testLargeAppendsAreWrittenOnce(t *testing.T) {
 func TestPowerCutKeepsLargeAppends(t *testing.T) { virtual(t, testPowerCutKeepsLargeAppends) }
 func testPowerCutKeepsLargeAppends(t *testing.T) {
 	disk := crashfs.New(testenv.Seed(t))
-	c := Config{Dir: t.TempDir(), FS: disk, BootID: "first", CheckpointEvery: time.Hour}
+	c := Config{Dir: t.TempDir(), FS: disk, CheckpointEvery: time.Hour}
 	r, ctx := start(t, c), within(t, testenv.Patience)
 	_, err := r.CreateTopic(ctx, "orders", 1)
 	must(t, err)
@@ -147,7 +147,7 @@ func testPowerCutKeepsLargeAppends(t *testing.T) {
 		}
 		disk = disk.Crash()
 		_ = r.stop() // what it still writes goes to the disk that lost the power
-		c.FS, c.BootID = disk, fmt.Sprint("boot ", i)
+		c.FS = disk
 		if r = start(t, c); !slices.Equal(r.values(t, "orders", 0), want) {
 			t.Fatalf("the records differ after %d large ones", i+1)
 		}

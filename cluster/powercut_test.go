@@ -55,7 +55,7 @@ func (l *ledger) lost(t *testing.T, r *running, acked map[string]log.Offset) int
 func cutThePower(t *testing.T, seed uint64, prepare func(*crashfs.Disk)) (acked, lost int) {
 	t.Helper()
 	disk := crashfs.New(seed)
-	c := Config{Dir: t.TempDir(), FS: disk.FS(), BootID: "first", CheckpointEvery: 20 * time.Millisecond}
+	c := Config{Dir: t.TempDir(), FS: disk.FS(), CheckpointEvery: 20 * time.Millisecond}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
 	if _, err := r.CreateTopic(ctx, "orders", 1); err != nil {
@@ -92,7 +92,7 @@ func cutThePower(t *testing.T, seed uint64, prepare func(*crashfs.Disk)) (acked,
 	stopLoad()
 	load.Wait()
 	_ = r.stop() // what it still writes goes to the disk that lost the power
-	c.FS, c.BootID = after.FS(), "second"
+	c.FS = after.FS()
 	again, err := Open(t.Context(), c)
 	if err != nil {
 		return len(promised), len(promised)
@@ -127,7 +127,7 @@ func testPowerCutIsNoticedWithoutSync(t *testing.T) {
 func TestSyncPrecedesAcknowledgement(t *testing.T) { virtual(t, testSyncPrecedesAcknowledgement) }
 func testSyncPrecedesAcknowledgement(t *testing.T) {
 	disk := crashfs.New(7)
-	c := Config{Dir: t.TempDir(), FS: disk.FS(), BootID: "first"}
+	c := Config{Dir: t.TempDir(), FS: disk.FS()}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
 	if _, err := r.CreateTopic(ctx, "orders", 1); err != nil {
@@ -153,7 +153,7 @@ func testSyncPrecedesAcknowledgement(t *testing.T) {
 	if err := r.stop(); err != nil {
 		t.Fatal(err)
 	}
-	c.FS, c.BootID = crashed.FS(), "second"
+	c.FS = crashed.FS()
 	if got := start(t, c).values(t, "orders", 0); len(got) != 10 {
 		t.Fatalf("%d of 10 acknowledged records are there: %v", len(got), got)
 	}

@@ -28,15 +28,15 @@ func testPowerCutWhileShardsMove(t *testing.T) {
 	}
 	write("three members")
 	disk := crashfs.New(r.Uint64())
-	boot := func(c *Config) { c.FS, c.BootID = disk.FS(), fmt.Sprint(r.Uint64()) }
-	d := g.add("d", boot)
+	mount := func(c *Config) { c.FS = disk.FS() }
+	d := g.add("d", mount)
 	for cut := range 4 {
 		write(fmt.Sprint("cut ", cut))
 		<-time.After(time.Duration(r.Int64N(int64(2 * time.Second))))
 		g.disconnect(d, (*simnet.Host).PowerOff) // from now on, nobody relies on what the node stores
 		disk = disk.Crash()
 		g.stop(d)
-		boot(&g.configs[d])
+		mount(&g.configs[d])
 		g.open(d)
 	}
 	g.awaitMembers("a", "b", "c", "d")

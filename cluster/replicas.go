@@ -68,6 +68,9 @@ func (n *Node) reconcileReplicas(ctx context.Context, m *members.View, running *
 			if err != nil {
 				return err
 			}
+			if _, err := s.Local().Machine.Open(nil); err != nil {
+				return err
+			}
 			s.AddedLive = true
 			s.UseHost(n.host)
 			n.shards.Put(s)

@@ -211,7 +211,7 @@ func (n *Node) newMachine(shard, replica uint64, repairer fsm.Repairer, payloads
 	return fsm.New(fsm.Config{
 		Shard: shard, Dir: n.replicaDir(shard, replica),
 		FS: n.files, SegmentBytes: disk.SegmentBytes(n.config.FS, n.config.Dir),
-		BootID: n.config.BootID, Repairer: repairer, Unpacker: n.config.Unpacker,
+		Repairer: repairer, Unpacker: n.config.Unpacker,
 		Throttle: host.CopyRate(n.config.CopyRate).Throttle,
 		Payloads: payloads, Memory: n.config.Memory, ChangeBytes: n.buffers.Limit,
 	})
@@ -222,7 +222,8 @@ func (n *Node) nextShard(list *membership.List) (*shards.Shard, error) {
 	return n.openShard(list, bus.MetaShard+uint64(len(n.shards.All())))
 }
 
-// openShard restores the state of a shard if this node keeps a replica of it. It does not start raft.
+// openShard restores the state of a shard if this node keeps a replica of it. It neither opens the state machine for
+// writing nor starts raft.
 func (n *Node) openShard(list *membership.List, id uint64) (*shards.Shard, error) {
 	replica, keeps := list.ReplicaIn(n.identity.ReplicaID, id)
 	if !keeps {
@@ -237,8 +238,9 @@ func (n *Node) openReplica(id, replica uint64) (*shards.Shard, error) {
 	m := n.newMachine(id, replica, repairs, stored)
 	repairs.Use(m)
 	stored.UseStore(m.Store())
-	if _, err := m.Open(nil); err != nil {
-		return nil, fmt.Errorf("open shard %d: %w", id, err)
+	reached, err := m.Load()
+	if err != nil {
+		return nil, err
 	}
 	if n.config.OnReplica != nil {
 		n.config.OnReplica(id, replica, n.replicaDir(id, replica), m)
@@ -246,6 +248,7 @@ func (n *Node) openReplica(id, replica uint64) (*shards.Shard, error) {
 	clock := logtime.NewShardClock(n.Clock, m.Store().LogTimeMs())
 	s := n.shards.NewLocal(id, n.identity.ReplicaID, replica, m, clock, repairs, stored)
 	s.Coalescer.LimitQueue(n.buffers.Limit)
+	s.Local().Reached = reached
 	return s, nil
 }
 
@@ -338,10 +341,13 @@ func (n *Node) startRaft(ctx context.Context, isNew bool) error {
 		}
 	}
 	for _, s := range n.shards.Locals() {
+		if _, err := s.Machine.Open(nil); err != nil {
+			return err
+		}
 		if err := s.Payloads.RepairUnapplied(ctx); err != nil {
 			return err
 		}
-		if err := n.raftLog.DB().RestoreCommit(s.ID, s.ReplicaID, s.Store.Applied()); err != nil {
+		if err := n.raftLog.DB().RestoreCommit(s.ID, s.ReplicaID, s.Reached); err != nil {
 			return err
 		}
 		if isNew || n.peers.IsLone() {
@@ -377,11 +383,11 @@ func (n *Node) checkEnds() error {
 	for _, s := range n.shards.Locals() {
 		id := s.ID
 		applied, last := s.Store.Applied(), db.DurableIndex(id, s.ReplicaID)
-		if last < applied {
+		if last < s.Reached {
 			dir := filepath.Join(n.config.Dir, "raft")
 			return fault.New(fault.Corrupt, "log_truncated",
 				"the raft log in %s ends for shard %d at entry %d, and the shard has applied entry %d",
-				dir, id, last, applied).With("file", dir)
+				dir, id, last, s.Reached).With("file", dir)
 		}
 		snapshot, err := db.GetSnapshot(id, s.ReplicaID)
 		if err != nil {

@@ -164,8 +164,8 @@ func testStartupReadsOnlyTheTail(t *testing.T) {
 	}
 }
 
-// TestStartReadsAppliedPayloadsOnce: the raft log verifies the payloads after the last snapshot, but does not load them
-// again for raft, which would keep them in memory.
+// TestStartReadsAppliedPayloadsOnce: the raft log verifies the payloads after the last snapshot, but does not load
+// those before the checkpoint again for raft, which would keep them in memory.
 func TestStartReadsAppliedPayloadsOnce(t *testing.T) { virtual(t, testStartReadsAppliedPayloadsOnce) }
 func testStartReadsAppliedPayloadsOnce(t *testing.T) {
 	disk := &metered{FS: log.OS()}
@@ -181,6 +181,7 @@ func testStartReadsAppliedPayloadsOnce(t *testing.T) {
 		_, err := r.Append(ctx, bus.Append{Topic: "orders", Block: block(want[i])})
 		must(t, err)
 	}
+	must(t, r.maintenance.Checkpoint())
 	disk.dead.Store(true)
 	must(t, r.stop())
 	disk.dead.Store(false)

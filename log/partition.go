@@ -101,7 +101,6 @@ type Partition struct {
 
 	out       gather // guarded by writer
 	indexFile File   // of the active segment; guarded by writer
-	torn      bool   // Open has cut bytes off the end
 	restored  string // the last segment whose header Open has restored
 	rollNext  bool   // the active segment is damaged: the next Append begins another one; guarded by writer
 	// unpackedBytes is the unpacked size of the batches appended to the active segment since Open; guarded by writer.
@@ -143,9 +142,6 @@ func (p *Partition) Tail() (next Offset, timeMs int64, ok bool) {
 	}
 	return p.layout.end(), timeMs, timeMs != noTime
 }
-
-// Torn reports whether Open has cut an invalid frame off the end.
-func (p *Partition) Torn() bool { return p.torn }
 
 // Restored returns the name of a file whose header Open has restored, "" if there is none.
 func (p *Partition) Restored() string { return p.restored }

@@ -399,7 +399,6 @@ func (r *recovery) asVouched(s *foundSegment, next Offset, raftIndex RaftIndex) 
 
 // cut removes the invalid data, the newest segments first, so that a crash in between leaves no gap.
 func (r *recovery) cut() error {
-	r.p.torn = r.cutFrom >= 0
 	if r.cutFrom < 0 {
 		return nil
 	}
@@ -494,7 +493,7 @@ func (r *recovery) finish() error {
 // nothingNew reports whether the log ends at the SyncPoint, so that everything is durable already.
 func (r *recovery) nothingNew() bool {
 	synced, last := r.p.options.Synced, r.p.layout.segments[len(r.p.layout.segments)-1]
-	return synced != nil && !r.p.torn && synced.Segment == last.base && synced.SizeBytes == last.sizeBytes
+	return synced != nil && r.cutFrom < 0 && synced.Segment == last.base && synced.SizeBytes == last.sizeBytes
 }
 
 func (r *recovery) corrupt(base Offset, pos int64, cause error) *fault.Error {

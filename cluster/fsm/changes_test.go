@@ -47,15 +47,16 @@ func TestRecentChangesAreBounded(t *testing.T) {
 func TestChangesAfterRestart(t *testing.T) {
 	t.Parallel()
 	disk := crashfs.New(1)
-	m, _ := openMachine(t, disk, "b")
+	m, _ := openMachine(t, disk)
 	_, err := m.Update((&script{rng: rand.New(rand.NewPCG(1, 1))}).entries(200))
 	must(t, err)
 	want, _, known := m.store.DocChanges(0, "")
 	if !known || len(want) == 0 {
 		t.Fatalf("%d changes, %t", len(want), known)
 	}
+	must(t, m.Sync())
 	must(t, m.Close())
-	m, _ = openMachine(t, disk, "b")
+	m, _ = openMachine(t, disk)
 	if got, _, known := m.store.DocChanges(0, ""); !known || !reflect.DeepEqual(got, want) {
 		t.Errorf("%t, %v\nwant %v", known, got, want)
 	}
@@ -64,7 +65,7 @@ func TestChangesAfterRestart(t *testing.T) {
 // TestChangesDuringUpdate: a watcher that asks for changes while an Update is in progress gets each of them in the end.
 func TestChangesDuringUpdate(t *testing.T) {
 	t.Parallel()
-	m, _ := openMachine(t, crashfs.New(1), "b")
+	m, _ := openMachine(t, crashfs.New(1))
 	put := proposal.Txn{Puts: []proposal.Put{{Key: "k", Value: []byte("v")}}}
 	_, err := m.apply.entry(&sm.Entry{Index: 5, Cmd: put.Encode(header(1))})
 	must(t, err)

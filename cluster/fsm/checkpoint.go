@@ -21,7 +21,6 @@ type checkpointer struct {
 	dir    *directory
 	store  *Store
 	images *images
-	boot   string
 
 	mu     iolock.Mutex                        // one checkpoint at a time
 	points map[state.PartitionID]log.SyncPoint // of the last one
@@ -45,7 +44,7 @@ func (c *checkpointer) cut() *cut {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	now := &cut{
-		checkpoint: checkpoint{index: s.Applied(), boot: c.boot, image: c.images.current()},
+		checkpoint: checkpoint{index: s.Applied(), image: c.images.current()},
 		logs:       make(map[state.PartitionID]*log.Partition, len(s.logs)),
 		first:      make(map[state.PartitionID]log.Offset, len(s.logs)),
 		stable:     make(map[state.PartitionID]log.Offset, len(s.logs)),
@@ -53,7 +52,7 @@ func (c *checkpointer) cut() *cut {
 		stateLog:   s.stateLog,
 	}
 	if s.stateLog != nil {
-		// Not a later position: after a power cut, Open cuts the state log here before it writes a new checkpoint.
+		// Not a later position: Open truncates the state log here.
 		now.stateSync = s.stateLog.End()
 	}
 	for id, p := range s.logs {
@@ -70,7 +69,7 @@ func (c *checkpointer) save(now *cut) error {
 		return raftfault.ShuttingDown()
 	}
 	if now.stateLog == nil {
-		return nil // a snapshot is being restored, which ends with a checkpoint
+		return nil // the Machine is not open yet, or it is restoring a snapshot, which ends with a checkpoint
 	}
 	if c.store.Status().Checkpointed > now.index {
 		return nil // a later cut has already been saved, and files that this one needs may have been removed

@@ -24,7 +24,7 @@ func TestPowerCutDuringAStartAfterAPowerCut(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 6))
 		entries := (&script{rng: rng}).entries(60)
 		disk := crashfs.New(seed)
-		m, _ := openMachine(t, disk, "b0")
+		m, _ := openMachine(t, disk)
 		must(t, apply(rng, m, entries[:30], 0))
 		now := m.checkpoints.cut()
 		_, err := m.Update(entries[30:])
@@ -40,9 +40,9 @@ func TestPowerCutDuringAStartAfterAPowerCut(t *testing.T) {
 			defer mu.Unlock()
 			cuts = append(cuts, after.Crash())
 		})
-		openMachine(t, after, "b1")
+		openMachine(t, after)
 		for i, disk := range cuts {
-			again, index := openMachine(t, disk, "b2")
+			again, index := openMachine(t, disk)
 			if index < entries[29].Index {
 				t.Fatalf("seed %d, step %d: the start continues after entry %d, the checkpoint has %d",
 					seed, i, index, entries[29].Index)
@@ -71,7 +71,7 @@ func TestCloseDuringACheckpoint(t *testing.T) {
 // openWithSmallSegments opens an empty machine, which is closed when the test ends.
 func openWithSmallSegments(t *testing.T, files log.FS) (*Machine, *comparedMachine) {
 	t.Helper()
-	m := New(Config{Shard: 2, Dir: t.TempDir(), FS: files, SegmentBytes: 4 << 10, BootID: "boot"})
+	m := New(Config{Shard: 2, Dir: t.TempDir(), FS: files, SegmentBytes: 4 << 10})
 	_, err := m.Open(nil)
 	must(t, err)
 	t.Cleanup(func() { m.Close() })

@@ -22,10 +22,12 @@ import (
 //	| LEATCKP2 | CRC32C  | body
 //	+----------+---------+---------------------------- - - -
 //
-// The checksum covers the body: raft index, boot id, raft index of the image (0 = there is none, the state begins
-// empty), the offset of the state log that follows the image, the sync point of the state log, the number of
-// partitions, for each its topic, number and sync point. Integers are uvarints, the boot id is preceded by its length,
+// The checksum covers the body: raft index, an unused string, raft index of the image (0 = there is none, the state
+// begins empty), the offset of the state log that follows the image, the sync point of the state log, the number of
+// partitions, for each its topic, number and sync point. Integers are uvarints, the string is preceded by its length,
 // a sync point consists of segment, size, next offset and raft index.
+//
+// The string is written empty. Releases up to 0.8 wrote the boot ID of the machine there.
 //
 // Format 1, which had the image at its end, is not supported.
 const (
@@ -39,7 +41,6 @@ const (
 // wrote.
 type checkpoint struct {
 	index      uint64
-	boot       string // ID of the boot during which the data after the checkpoint was written
 	image      imageRef
 	stateSync  log.SyncPoint
 	partitions []partitionSync
@@ -52,7 +53,7 @@ type partitionSync struct {
 
 func (c *checkpoint) encode() []byte {
 	dst := append([]byte(checkpointMagic), 0, 0, 0, 0)
-	dst = wire.AppendBytes(wire.AppendUint(dst, c.index), c.boot)
+	dst = wire.AppendBytes(wire.AppendUint(dst, c.index), "")
 	dst = wire.AppendUint(wire.AppendUint(dst, c.image.index), c.image.next)
 	dst = appendSyncPoint(dst, c.stateSync)
 	dst = wire.AppendUint(dst, uint64(len(c.partitions)))
@@ -86,7 +87,8 @@ func decodeCheckpoint(src []byte) (*checkpoint, error) {
 		return nil, errors.New("the checksum does not match")
 	}
 	r := &wire.Reader{Rest: src[checkpointHeader:]}
-	c := &checkpoint{index: r.Uint(), boot: r.String()}
+	c := &checkpoint{index: r.Uint()}
+	_ = r.String()
 	c.image = imageRef{index: r.Uint(), next: log.Offset(r.Uint())}
 	c.stateSync = readSyncPoint(r)
 	for range r.Count() {

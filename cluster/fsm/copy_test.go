@@ -17,7 +17,7 @@ import (
 func TestCopiesAreBounded(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m, _ := openMachine(t, crashfs.New(1), "b")
+	m, _ := openMachine(t, crashfs.New(1))
 	source, target := state.PartitionID{Topic: 1}, state.PartitionID{Topic: 2}
 	const size = maxCopiedBytes/3 + 1
 	cmd := proposal.EncodeOpen(proposal.EncodeOpen(header(1), 1, []int32{0}), 2, []int32{0})

@@ -39,9 +39,9 @@ func TestDamagedSource(t *testing.T) {
 	t.Parallel()
 	source, target := state.PartitionID{Topic: 1}, state.PartitionID{Topic: 2}
 	disk := crashfs.New(1)
-	whole, _ := openMachine(t, crashfs.New(2), "b")
+	whole, _ := openMachine(t, crashfs.New(2))
 	other := &replica{machine: whole}
-	damaged := New(Config{Shard: whole.dir.shard, Dir: whole.dir.path, FS: disk, BootID: "b", Repairer: other})
+	damaged := New(Config{Shard: whole.dir.shard, Dir: whole.dir.path, FS: disk, Repairer: other})
 	_, err := damaged.Open(nil)
 	must(t, err)
 
@@ -99,7 +99,7 @@ func TestDamagedState(t *testing.T) {
 	t.Parallel()
 	for _, file := range []string{"image", "state log", "neither"} {
 		disk := crashfs.New(1)
-		m, _ := openMachine(t, disk, "b")
+		m, _ := openMachine(t, disk)
 		put := func(index uint64, value string) {
 			txn := proposal.Txn{Puts: []proposal.Put{{Key: value, Value: []byte(value)}}}
 			_, err := m.Update([]sm.Entry{{Index: index, Cmd: txn.Encode(header(int64(index)))}})
@@ -122,8 +122,8 @@ func TestDamagedState(t *testing.T) {
 			t.Errorf("%s damaged: a new image was written: %t", file, replaced)
 		}
 		must(t, m.Close())
-		for _, boot := range []string{"b", "after a power cut"} {
-			again, _ := openMachine(t, disk, boot)
+		for range 2 {
+			again, _ := openMachine(t, disk)
 			if got := again.contents(t); got != want {
 				t.Errorf("%s damaged: the state is\n%s\nnot\n%s", file, got, want)
 			}
@@ -137,7 +137,7 @@ func TestDamagedState(t *testing.T) {
 func TestDamagedCheckpoint(t *testing.T) {
 	t.Parallel()
 	disk := crashfs.New(1)
-	m, _ := openMachine(t, disk, "b")
+	m, _ := openMachine(t, disk)
 	_, err := m.Update([]sm.Entry{{Index: 5, Cmd: proposal.EncodeOpen(header(1), 1, []int32{0})}})
 	must(t, err)
 	must(t, m.Sync())
@@ -145,7 +145,7 @@ func TestDamagedCheckpoint(t *testing.T) {
 	must(t, m.Close())
 	for _, damaged := range []string{name, name + ".copy", name} {
 		flip(t, disk, damaged, checkpointMagic)
-		again, applied := openMachine(t, disk, "b")
+		again, applied := openMachine(t, disk)
 		if applied != 5 {
 			t.Errorf("with damage in %s it starts at %d", damaged, applied)
 		}

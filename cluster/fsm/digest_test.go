@@ -21,7 +21,7 @@ type comparedMachine struct {
 
 func newCompared(t *testing.T) *comparedMachine {
 	t.Helper()
-	m := testMachine(t.TempDir(), log.OS(), "boot")
+	m := testMachine(t.TempDir(), log.OS())
 	if _, err := m.Open(nil); err != nil {
 		t.Fatal(err)
 	}
@@ -98,10 +98,11 @@ func TestDigests(t *testing.T) {
 	}
 	again := newCompared(t)
 	again.feed(1, entries[:4]...)
+	must(t, again.Sync())
 	if err := again.Close(); err != nil {
 		t.Fatal(err)
 	}
-	next := &comparedMachine{Machine: testMachine(again.dir.path, log.OS(), "boot"), t: t, index: 4}
+	next := &comparedMachine{Machine: testMachine(again.dir.path, log.OS()), t: t, index: 4}
 	if _, err := next.Open(nil); err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +115,7 @@ func TestDigests(t *testing.T) {
 
 // BenchmarkCompare is how long a comparison holds up a shard with 100,000 documents of 200 bytes.
 func BenchmarkCompare(b *testing.B) {
-	m := testMachine(b.TempDir(), log.OS(), "boot")
+	m := testMachine(b.TempDir(), log.OS())
 	if _, err := m.Open(nil); err != nil {
 		b.Fatal(err)
 	}

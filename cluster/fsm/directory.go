@@ -115,7 +115,7 @@ func (d *directory) isEmpty() (bool, error) {
 
 // firstCheckpoint writes the first checkpoint of a new shard. If the directory already has data, its checkpoint was
 // lost, and the error is Corrupt.
-func (d *directory) firstCheckpoint(boot string) (*checkpoint, error) {
+func (d *directory) firstCheckpoint() (*checkpoint, error) {
 	empty, err := d.isEmpty()
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (d *directory) firstCheckpoint(boot string) (*checkpoint, error) {
 	if !empty {
 		return nil, fault.New(fault.Corrupt, "corrupt", "%s holds data, and %s is missing", d.path, d.checkpoint())
 	}
-	c := &checkpoint{boot: boot}
+	c := new(checkpoint)
 	return c, durable.WriteTwice(d.fs, d.checkpoint(), c.encode())
 }
 

@@ -31,8 +31,8 @@ func imaged(t *testing.T, seed uint64, disk *crashfs.Disk) (m *Machine, more fun
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 5))
 	entries := (&script{rng: rng}).entries(60)
-	still, _ := openMachine(t, crashfs.New(seed), "b0")
-	m, _ = openMachine(t, disk, "b0")
+	still, _ := openMachine(t, crashfs.New(seed))
+	m, _ = openMachine(t, disk)
 	if _, err := still.Update(entries); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestPowerCutWhileAnImageIsMade(t *testing.T) {
 		disk.Before(nil)
 		step(crashfs.Op{Kind: "the end"})
 		for i, cut := range cuts {
-			again, index := openMachine(t, cut, "b1")
+			again, index := openMachine(t, cut)
 			if err := more(again, index); err != nil {
 				t.Fatalf("seed %d: a cut before %s: %v", seed, steps[i], err)
 			}
@@ -125,7 +125,7 @@ func TestKillWhileAnImageIsMade(t *testing.T) {
 		disk.FailWrite(n)
 		failure := renew(m)
 		disk.FailWrite(0)
-		again, index := openMachine(t, disk, "b0")
+		again, index := openMachine(t, disk)
 		if err := more(again, index); err != nil {
 			t.Fatalf("write %d fails: %v", n, err)
 		}
@@ -178,7 +178,7 @@ func TestImageDoesNotBlock(t *testing.T) {
 	if err := m.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	again, _ := openMachine(t, disk.Crash(), "b1")
+	again, _ := openMachine(t, disk.Crash())
 	if got := again.contents(t); got != calm || again.images.current().index != at {
 		t.Errorf("after a power cut, with the image of %d:\n%s\nwant\n%s", again.images.current().index, got, calm)
 	}
@@ -191,7 +191,7 @@ func TestImagesCostLessThanTheLog(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	disk := crashfs.New(1)
-	m, _ := openMachine(t, disk, "b0")
+	m, _ := openMachine(t, disk)
 	c := &comparedMachine{Machine: m, t: t}
 	rng := rand.New(rand.NewPCG(1, 1))
 	for phase, most := range []int64{2, 1, 1} {
@@ -226,7 +226,7 @@ func TestImagesCostLessThanTheLog(t *testing.T) {
 	if data, err := durable.ReadFile(m.dir.fs, m.dir.checkpoint()); err != nil || len(data) > 200 {
 		t.Errorf("a checkpoint of %d bytes: %v", len(data), err)
 	}
-	again, _ := openMachine(t, disk, "b0")
+	again, _ := openMachine(t, disk)
 	if again.images.logged.Load() > max(imageLeastBytes, m.images.current().bytes) || again.images.logged.Load() == 0 {
 		t.Errorf("a start applies %d bytes of the state log to an image of %d",
 			again.images.logged.Load(), m.images.current().bytes)
@@ -248,7 +248,7 @@ func TestDamagedImageIsRefused(t *testing.T) {
 	}
 	refused := func(what string) {
 		t.Helper()
-		if _, err := testMachine(m.dir.path, disk.FS(), "b0").Open(nil); fault.KindOf(err) != fault.Corrupt || !strings.Contains(err.Error(), name) {
+		if _, err := testMachine(m.dir.path, disk.FS()).Open(nil); fault.KindOf(err) != fault.Corrupt || !strings.Contains(err.Error(), name) {
 			t.Fatalf("%s: %v", what, err)
 		}
 	}
@@ -281,13 +281,13 @@ func TestFormatsOfCheckpoints(t *testing.T) {
 			"01" + "01" + // log time
 			"09" + "016b" + "0176" + "01" + "01" + "01" + "00" + // the document k
 			"00000000" + "00000000" // the end
-		wantCheckpoint = "4c454154434b5032" + "02f09b8d" + // magic, checksum
-			"07" + "026230" + "07" + "01" + // raft index, boot, the image and what follows it
+		wantCheckpoint = "4c454154434b5032" + "d395dc7d" + // magic, checksum
+			"07" + "00" + "07" + "01" + // raft index, the unused string, the image and what follows it
 			"00" + "6d" + "01" + "07" + // how far the state log is synced
 			"00" // partitions
 	)
 	disk := crashfs.New(1)
-	m, _ := openMachine(t, disk, "b0")
+	m, _ := openMachine(t, disk)
 	c := &comparedMachine{Machine: m, t: t, index: 6}
 	c.feed(1, entryOf((&proposal.Txn{Puts: []proposal.Put{{Key: "k", Value: []byte("v")}}}).Encode(nil)))
 	if err := renew(m); err != nil {
@@ -299,10 +299,15 @@ func TestFormatsOfCheckpoints(t *testing.T) {
 			t.Errorf("%s: %x, want %s, %v", name, data, want, err)
 		}
 	}
+	withBootID, _ := hex.DecodeString("4c454154434b5032" + "02f09b8d" + "07" + "026230" + "0701006d010700")
+	must(t, durable.WriteFile(m.dir.fs, m.dir.checkpoint(), withBootID))
+	if _, index := openMachine(t, disk); index != 7 {
+		t.Errorf("a checkpoint with a boot ID starts at entry %d", index)
+	}
 	if err := durable.WriteFile(m.dir.fs, m.dir.checkpoint(), append([]byte(oldCheckpointMagic), 0, 0, 0, 0)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := testMachine(m.dir.path, disk.FS(), "b0").Open(nil); fault.KindOf(err) != fault.Unsupported || !strings.Contains(err.Error(), "format 1") {
+	if _, err := testMachine(m.dir.path, disk.FS()).Open(nil); fault.KindOf(err) != fault.Unsupported || !strings.Contains(err.Error(), "format 1") {
 		t.Errorf("a checkpoint of format 1: %v", err)
 	}
 }
@@ -311,7 +316,7 @@ func TestFormatsOfCheckpoints(t *testing.T) {
 func TestImagesBesideUpdates(t *testing.T) {
 	t.Parallel()
 	disk := crashfs.New(1)
-	m, _ := openMachine(t, disk, "b0")
+	m, _ := openMachine(t, disk)
 	rng := rand.New(rand.NewPCG(8, 8))
 	entries := (&script{rng: rng}).entries(400)
 	ended := make(chan error, 1)
@@ -342,7 +347,7 @@ func TestImagesBesideUpdates(t *testing.T) {
 	if err := renew(m); err != nil {
 		t.Fatal(err)
 	}
-	again, index := openMachine(t, disk.Crash(), "b1")
+	again, index := openMachine(t, disk.Crash())
 	if got, want := again.contents(t), m.contents(t); got != want || index != m.store.Applied() {
 		t.Errorf("after a power cut at %d\n%s\nwant\n%s", index, got, want)
 	}

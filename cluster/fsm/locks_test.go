@@ -81,7 +81,7 @@ func TestExpectationsAfterAPowerCut(t *testing.T) {
 		entries = append(entries, sm.Entry{Index: uint64(i + 1), Cmd: append(header(1000), slices.Concat(commands...)...)})
 	}
 	disk := crashfs.New(1)
-	m, _ := openMachine(t, disk, "b0")
+	m, _ := openMachine(t, disk)
 	_, err := m.Update(entries[:1])
 	must(t, err)
 	must(t, m.Sync())
@@ -90,7 +90,7 @@ func TestExpectationsAfterAPowerCut(t *testing.T) {
 	_, err = m.store.logs[ledger].Sync()
 	must(t, err)
 
-	m, index := openMachine(t, disk.Crash(), "b1")
+	m, index := openMachine(t, disk.Crash())
 	if end := m.store.logs[ledger].Next(); index != 1 || end != 4 {
 		t.Fatalf("the machine is at entry %d with %d records, so nothing is applied again", index, end)
 	}
@@ -138,7 +138,7 @@ func TestExpectationIsNotDecidedAfterAReadError(t *testing.T) {
 		entries = append(entries, sm.Entry{Index: uint64(i + 1), Cmd: append(header(1000), command...)})
 	}
 	disk := crashfs.New(1)
-	m, _ := openMachine(t, disk, "b0")
+	m, _ := openMachine(t, disk)
 	_, err := m.Update(entries[:2])
 	must(t, err)
 	must(t, m.Sync())
@@ -148,7 +148,7 @@ func TestExpectationIsNotDecidedAfterAReadError(t *testing.T) {
 	must(t, err)
 
 	files := &failingReads{FS: disk.Crash()}
-	m = testMachine("/data/shards/2", files, "b1")
+	m = testMachine("/data/shards/2", files)
 	_, err = m.Open(nil)
 	must(t, err)
 	files.err = errors.New("input/output error")

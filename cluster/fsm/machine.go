@@ -28,8 +28,6 @@ type Config struct {
 	SegmentBytes int64
 	// Unpacker decodes packed batches for readers. Update does not need it.
 	Unpacker *log.Unpacker
-	// BootID identifies the current boot of the machine. Unsynced writes survive in the page cache until the next boot.
-	BootID string
 	// Repairer replaces damaged records; nil = they remain damaged.
 	Repairer Repairer
 	// Throttle limits the rate at which images and snapshots are written, so that other writes do not wait for the
@@ -70,11 +68,11 @@ type Repairer interface {
 
 // Machine is the raft state machine of one shard on one node. Its contents are read through its Store.
 //
-// Durability: raft has already synced an entry to its log when it calls Update, so Update does not sync anything. After
-// a crash of the process, the page cache is intact, and Open continues after the last completed Update. After a crash
-// of the operating system or a power cut, Open returns to the last checkpoint, and raft applies the later entries
-// again. The raft index of a partition's last frame shows whether the partition already has the records of an entry, so
-// they are not written twice.
+// Durability: raft has already synced an entry to its log when it calls Update, so Update does not sync anything. Each
+// file may have lost a different part of its unsynced writes, and nothing shows whether it has: a volume can fail and
+// be mounted again while the machine keeps running. So Open always returns to the last checkpoint, and raft applies the
+// later entries again. The raft index of a partition's last frame shows whether the partition already has the records
+// of an entry, so they are not written twice.
 type Machine struct {
 	dir         *directory
 	store       *Store
@@ -86,6 +84,7 @@ type Machine struct {
 	throttle    func(io.Writer, <-chan struct{}, func() uint64) io.Writer
 	taken       atomic.Uint64 // bytes of entries applied since Open
 	streamed    atomic.Uint64 // see Streamed
+	loaded      *loaded       // nil except between Load and Open; guarded by writer
 
 	// writer prevents Update from running while the state is cut. Locks are acquired in this order: images.making,
 	// checkpoints.mu, writer, dir.mu, store.mu, images.mu.
@@ -104,7 +103,7 @@ func New(c Config) *Machine {
 	m.dir.exclusively, m.dir.unpacker = m.store.exclusively, c.Unpacker
 	m.store.meter.budget, m.store.changes.maxReplaced = c.Memory, c.ChangeBytes
 	m.images.dir = m.dir
-	m.checkpoints = checkpointer{dir: m.dir, store: m.store, images: &m.images, boot: c.BootID}
+	m.checkpoints = checkpointer{dir: m.dir, store: m.store, images: &m.images}
 	m.apply = applier{dir: m.dir, store: m.store, digests: &m.digests, frames: make(map[state.PartitionID]*openFrame)}
 	m.apply.payloads, m.apply.maxTxnRanges = c.Payloads, state.MaxTxnRanges
 	if c.Payloads != nil {
@@ -149,8 +148,7 @@ func (m *Machine) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	return entries, nil
 }
 
-// writeStateLog writes the operations of an Update to the state log. This is the last write of an Update: if its record
-// exists, everything else that the Update wrote exists too.
+// writeStateLog writes the operations of an Update to the state log.
 func (m *Machine) writeStateLog(index uint64) error {
 	var block log.Block
 	block.Add(nil, m.apply.ops)
@@ -194,10 +192,14 @@ func (m *Machine) CheckpointDue() bool {
 func (m *Machine) Close() error {
 	m.writer.Lock()
 	defer m.writer.Unlock()
-	return m.store.close()
+	var err error
+	if m.loaded != nil {
+		err, m.loaded = m.loaded.stateLog.Close(), nil
+	}
+	return errors.Join(err, m.store.close())
 }
 
-// Inspect calls read between two Updates, unless the Machine is closed or being restored. read must not modify its
+// Inspect calls read between two Updates, unless the Machine is not open or being restored. read must not modify its
 // arguments or call the Store.
 func (m *Machine) Inspect(read func(applied uint64, s *state.State, logs map[state.PartitionID]*log.Partition)) {
 	m.writer.Lock()

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -43,8 +44,8 @@ func header(timeMs int64) []byte {
 	return p
 }
 
-func testMachine(dir string, files log.FS, boot string) *Machine {
-	return New(Config{Shard: 2, Dir: dir, FS: files, BootID: boot})
+func testMachine(dir string, files log.FS) *Machine {
+	return New(Config{Shard: 2, Dir: dir, FS: files})
 }
 
 // script makes random raft entries: proposals of a few commands on three topics.
@@ -175,9 +176,9 @@ func (m *Machine) contents(t *testing.T) string {
 	return out
 }
 
-func openMachine(t *testing.T, disk *crashfs.Disk, boot string) (*Machine, uint64) {
+func openMachine(t *testing.T, disk *crashfs.Disk) (*Machine, uint64) {
 	t.Helper()
-	m := testMachine("/data/shards/2", disk.FS(), boot)
+	m := testMachine("/data/shards/2", disk.FS())
 	index, err := m.Open(nil)
 	if err != nil {
 		t.Fatalf("open: %v", err)
@@ -212,7 +213,7 @@ func apply(rng *rand.Rand, m *Machine, entries []sm.Entry, index uint64) error {
 }
 
 // TestMachineRecoversToTheSameState: a machine that is killed at any write, or loses its unsynced bytes in a power
-// cut, ends with the same state as an undisturbed one.
+// cut or a remount, ends with the same state as an undisturbed one.
 func TestMachineRecoversToTheSameState(t *testing.T) {
 	t.Parallel()
 	for seed := range testenv.Seeds(t, 150) {
@@ -220,14 +221,14 @@ func TestMachineRecoversToTheSameState(t *testing.T) {
 			t.Parallel()
 			rng := rand.New(rand.NewPCG(seed, 1))
 			entries := (&script{rng: rng}).entries(40)
-			calm, _ := openMachine(t, crashfs.New(seed), "b0")
+			calm, _ := openMachine(t, crashfs.New(seed))
 			if err := apply(rng, calm, entries, 0); err != nil {
 				t.Fatal(err)
 			}
 			want := calm.contents(t)
-			disk, boots, crashes := crashfs.New(seed), 0, 0
+			disk, crashes := crashfs.New(seed), 0
 			for {
-				m, index := openMachine(t, disk, fmt.Sprint("b", boots))
+				m, index := openMachine(t, disk)
 				if crashes < 4 {
 					disk.FailWrite(1 + rng.IntN(60))
 				}
@@ -245,9 +246,7 @@ func TestMachineRecoversToTheSameState(t *testing.T) {
 					return
 				}
 				crashes++
-				if rng.IntN(2) == 0 {
-					disk, boots = disk.Crash(), boots+1 // a power cut, not only a kill
-				}
+				disk = []func() *crashfs.Disk{disk.Clone, disk.Crash, disk.Remount}[rng.IntN(3)]()
 			}
 		})
 	}
@@ -260,8 +259,8 @@ func TestReplicasAreEqual(t *testing.T) {
 	for seed := range testenv.Seeds(t, 40) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		entries := (&script{rng: rng}).entries(60)
-		a, _ := openMachine(t, crashfs.New(1), "b0")
-		b, _ := openMachine(t, crashfs.New(2), "b0")
+		a, _ := openMachine(t, crashfs.New(1))
+		b, _ := openMachine(t, crashfs.New(2))
 		for _, m := range []*Machine{a, b} {
 			if err := apply(rng, m, entries[:50], 0); err != nil {
 				t.Fatal(err)
@@ -292,8 +291,8 @@ func TestUpdateKeepsNoEntry(t *testing.T) {
 	t.Parallel()
 	for seed := range testenv.Seeds(t, 20) {
 		entries := (&script{rng: rand.New(rand.NewPCG(seed, 3))}).entries(60)
-		a, _ := openMachine(t, crashfs.New(1), "b0")
-		b, _ := openMachine(t, crashfs.New(1), "b0")
+		a, _ := openMachine(t, crashfs.New(1))
+		b, _ := openMachine(t, crashfs.New(1))
 		for _, e := range entries {
 			if _, err := a.Update([]sm.Entry{e}); err != nil {
 				t.Fatal(err)
@@ -320,7 +319,7 @@ func TestOlderCheckpointComesLast(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		entries := (&script{rng: rng}).entries(60)
 		disk := crashfs.New(seed)
-		m, _ := openMachine(t, disk, "b0")
+		m, _ := openMachine(t, disk)
 		if err := apply(rng, m, entries[:30], 0); err != nil {
 			t.Fatal(err)
 		}
@@ -334,7 +333,7 @@ func TestOlderCheckpointComesLast(t *testing.T) {
 			}
 		}
 		want := m.contents(t)
-		after, index := openMachine(t, disk.Crash(), "b1")
+		after, index := openMachine(t, disk.Crash())
 		if got := after.contents(t); got != want || index != entries[59].Index {
 			t.Fatalf("seed %d: after a power cut at %d\n%s\nwant\n%s", seed, index, got, want)
 		}
@@ -346,7 +345,7 @@ func TestOlderCheckpointComesLast(t *testing.T) {
 func TestTransactionIsSeenWhole(t *testing.T) {
 	t.Parallel()
 	disk := crashfs.New(1)
-	m, _ := openMachine(t, disk, "b0")
+	m, _ := openMachine(t, disk)
 	rows, other := state.PartitionID{Topic: 1}, state.PartitionID{Topic: 2}
 	update := func(index uint64, commands ...[]byte) {
 		t.Helper()
@@ -406,37 +405,72 @@ func TestTransactionIsSeenWhole(t *testing.T) {
 	}
 }
 
-// TestDamagedTailIsAppliedAgain: if what a killed process wrote after the checkpoint is damaged, the machine returns
-// to the checkpoint. Once the later entries are applied again, every record has its old offset.
-func TestDamagedTailIsAppliedAgain(t *testing.T) {
+// TestLostTailIsAppliedAgain: whatever one file has lost of the writes after the checkpoint, every record has its old
+// offset once the later entries are applied again.
+func TestLostTailIsAppliedAgain(t *testing.T) {
 	t.Parallel()
 	const entries, before = 60, 20
-	m := newCompared(t)
 	all := [][]byte{entryOf(proposal.EncodeOpen(nil, 1, []int32{0, 1}))}
 	for i := range entries {
 		all = append(all, entryOf(appendOf(int32(i%2), fmt.Sprint("record ", i, strings.Repeat("x", 100)))))
 	}
-	m.feed(1, all[:before]...)
+	for loss, lose := range map[string]func(content []byte, synced int) []byte{
+		"nothing":            func(b []byte, _ int) []byte { return b },
+		"all frames":         func(b []byte, synced int) []byte { return b[:synced] },
+		"all but the length": func(b []byte, synced int) []byte { clear(b[synced:]); return b },
+		"the middle":         func(b []byte, synced int) []byte { clear(b[(synced+len(b))/2:][:512]); return b },
+		"one bit":            func(b []byte, _ int) []byte { b[len(b)*3/4] ^= 1; return b },
+	} {
+		for _, dir := range []string{"p/1-0", "state"} {
+			m := newCompared(t)
+			m.feed(1, all[:before]...)
+			must(t, m.Sync())
+			name := filepath.Join(m.dir.path, dir, "00000000000000000000.seg")
+			synced, err := os.ReadFile(name)
+			must(t, err)
+			m.feed(1, all[before:]...)
+			want := recordsOf(t, m.Machine)
+			must(t, m.Close())
+			content, err := os.ReadFile(name)
+			must(t, err)
+			must(t, os.WriteFile(name, lose(content, len(synced)), 0o600))
+
+			again := &comparedMachine{Machine: testMachine(m.dir.path, log.OS()), t: t}
+			again.index, err = again.Open(nil)
+			must(t, err)
+			again.feed(1, all[again.index:]...)
+			if got := recordsOf(t, again.Machine); !slices.Equal(got, want) {
+				t.Errorf("%s loses %s: %d records, want %d", dir, loss, len(got), len(want))
+			}
+			must(t, again.Close())
+		}
+	}
+}
+
+// TestLoadKeepsTraces: until Open, every start learns which entries the raft log has to have, even if they have only
+// changed the state.
+func TestLoadKeepsTraces(t *testing.T) {
+	t.Parallel()
+	disk := crashfs.New(1)
+	m, _ := openMachine(t, disk)
+	applyEach(t, m, openReopened())
 	must(t, m.Sync())
-	m.feed(1, all[before:]...)
-	want := recordsOf(t, m.Machine)
+	applyEach(t, m, appendOf(0, "record"), (&proposal.Txn{Puts: []proposal.Put{{Key: "k", Value: []byte("v")}}}).Encode(nil))
+	load := func(want uint64) {
+		t.Helper()
+		m = testMachine(m.dir.path, disk)
+		reached, err := m.Load()
+		must(t, errors.Join(err, m.Sync(), m.SaveImage(nil)))
+		if reached != want || m.store.Applied() != 1 {
+			t.Errorf("the files reach entry %d and the state %d, want %d and 1", reached, m.store.Applied(), want)
+		}
+	}
+	load(3)
 	must(t, m.Close())
-	name := filepath.Join(m.dir.path, "p", "1-0", "00000000000000000000.seg")
-	content, err := os.ReadFile(name)
-	must(t, err)
-	content[len(content)*3/4] ^= 1
-	must(t, os.WriteFile(name, content, 0o600))
-	again := &comparedMachine{Machine: testMachine(m.dir.path, log.OS(), "boot"), t: t}
-	again.index, err = again.Open(nil)
-	must(t, err)
-	defer again.Close()
-	if again.index != before {
-		t.Fatalf("it goes on from entry %d, the checkpoint is of %d", again.index, before)
-	}
-	again.feed(1, all[before:]...)
-	if got := recordsOf(t, again.Machine); !slices.Equal(got, want) {
-		t.Errorf("%d records, want %d: %.2000q", len(got), len(want), got)
-	}
+	load(3)
+	_, err := m.Open(nil)
+	must(t, errors.Join(err, m.Close()))
+	load(2) // the partition still has its record
 }
 
 // recordsOf are all records of a machine, with partition and offset.

@@ -67,7 +67,7 @@ func (a *arrival) command(dst []byte, s *script) []byte {
 // may have been made while they came.
 func TestArrivedRecordsAreInTheNextBackup(t *testing.T) {
 	t.Parallel()
-	m, _ := openMachine(t, crashfs.New(1), "b0")
+	m, _ := openMachine(t, crashfs.New(1))
 	id, index := state.PartitionID{Topic: 7}, uint64(0)
 	update := func(timeMs int64, command func(dst []byte) []byte) {
 		index++

@@ -25,7 +25,7 @@ type tiering struct {
 func newTiering(t *testing.T) *tiering {
 	t.Parallel()
 	s := &tiering{T: t, disk: crashfs.New(1), id: state.PartitionID{Topic: 7}}
-	s.m, _ = openMachine(t, s.disk, "b0")
+	s.m, _ = openMachine(t, s.disk)
 	s.apply(func(dst []byte) []byte { return proposal.EncodeOpen(dst, s.id.Topic, []int32{0}) })
 	for i := range 10 {
 		s.apply((&proposal.Append{Partition: s.id, Block: block(fmt.Sprint(i))}).Encode)
@@ -130,9 +130,9 @@ func TestObjectsSurviveStartsAndSnapshots(t *testing.T) {
 	must(t, s.m.SaveSnapshot(cut, &stream, nil))
 	must(t, s.m.Sync())
 	must(t, s.m.Close())
-	s.m, _ = openMachine(t, s.disk, "b1")
+	s.m, _ = openMachine(t, s.disk)
 	s.expect(want)
-	s.m, _ = openMachine(t, crashfs.New(2), "b0")
+	s.m, _ = openMachine(t, crashfs.New(2))
 	must(t, s.m.RecoverFromSnapshot(&stream, nil))
 	s.expect(want)
 	if p, _ := s.m.store.Partition(s.id); p.SizeBytes() > 0 || p.Next() != 10 {

@@ -68,7 +68,7 @@ type participant struct {
 }
 
 func newParticipant(t *testing.T) *participant {
-	m, _ := openMachine(t, crashfs.New(1), "b0")
+	m, _ := openMachine(t, crashfs.New(1))
 	p := &participant{m, t, 1000}
 	p.do(proposal.EncodeOpen(nil, ledger.Topic, []int32{0}))
 	return p

@@ -52,7 +52,7 @@ func TestReopenedPartitionIsEmpty(t *testing.T) {
 			replicas := make(map[string]*Machine)
 			for _, history := range []string{"undisturbed", "checkpointed", "killed", "restored"} {
 				disk := crashfs.New(1)
-				m, _ := openMachine(t, disk, "b0")
+				m, _ := openMachine(t, disk)
 				applyEach(t, m, openReopened(), appendOf(0, "old"), appendOf(0, "old"))
 				must(t, m.Sync())
 				applyEach(t, m, c.leave)
@@ -60,7 +60,8 @@ func TestReopenedPartitionIsEmpty(t *testing.T) {
 				case "checkpointed":
 					must(t, m.Sync())
 				case "killed":
-					m, _ = openMachine(t, disk, "b0")
+					m, _ = openMachine(t, disk)
+					applyEach(t, m, c.leave)
 				case "restored":
 					m = fromSnapshot(t, m)
 				}
@@ -88,7 +89,7 @@ func TestReopenedPartitionSurvivesCrashes(t *testing.T) {
 	t.Parallel()
 	for seed := range testenv.Seeds(t, 150) {
 		rng := rand.New(rand.NewPCG(seed, 4))
-		calm, _ := openMachine(t, crashfs.New(seed), "b0")
+		calm, _ := openMachine(t, crashfs.New(seed))
 		var entries []sm.Entry
 		for i := range uint64(30) {
 			cmd := header(1)
@@ -100,9 +101,9 @@ func TestReopenedPartitionSurvivesCrashes(t *testing.T) {
 			must(t, err)
 			entries = append(entries, applied...)
 		}
-		disk, boots := crashfs.New(seed), 0
+		disk := crashfs.New(seed)
 		for crashes := 0; ; crashes++ {
-			m, index := openMachine(t, disk, fmt.Sprint("b", boots))
+			m, index := openMachine(t, disk)
 			if crashes < 8 {
 				disk.FailWrite(1 + rng.IntN(30))
 			}
@@ -113,7 +114,7 @@ func TestReopenedPartitionSurvivesCrashes(t *testing.T) {
 			}
 			if err != nil {
 				if rng.IntN(2) == 0 {
-					disk, boots = disk.Crash(), boots+1
+					disk = disk.Crash()
 				}
 				continue
 			}
@@ -153,18 +154,19 @@ func applyAsBefore(t *testing.T, rng *rand.Rand, m *Machine, entries []sm.Entry)
 // although it was opened again afterwards.
 func TestReopenedPartitionWithoutFiles(t *testing.T) {
 	t.Parallel()
-	sender, _ := openMachine(t, crashfs.New(1), "b0")
+	sender, _ := openMachine(t, crashfs.New(1))
 	applyEach(t, sender, openReopened(), appendOf(0, "old"), trimReopened(1))
 	for _, killed := range []bool{false, true} {
 		disk := crashfs.New(1)
-		m, _ := openMachine(t, disk, "b0")
+		m, _ := openMachine(t, disk)
 		must(t, m.RecoverFromSnapshot(bytes.NewReader(stream(t, sender)), nil))
 		applyEach(t, m, dropReopened())
 		if killed {
-			m, _ = openMachine(t, disk, "b0")
+			m, _ = openMachine(t, disk)
+			applyEach(t, m, dropReopened())
 		}
 		applyEach(t, m, openReopened(), appendOf(0, "new"), appendOf(0, "new"))
-		m, _ = openMachine(t, disk, "b1") // all writes have reached the disk before the power cut
+		m, _ = openMachine(t, disk) // all writes have reached the disk before the power cut
 		if p := m.store.logs[reopened]; p.Next() != 1 || len(recordsOf(t, m)) > 0 {
 			t.Errorf("killed %t: the old partition ends at %d with %q", killed, p.Next(), recordsOf(t, m))
 		}
@@ -176,7 +178,7 @@ func TestReopenedPartitionWithoutFiles(t *testing.T) {
 func TestReopenedPartitionAfterCut(t *testing.T) {
 	t.Parallel()
 	disk := crashfs.New(1)
-	m, _ := openMachine(t, disk, "b0")
+	m, _ := openMachine(t, disk)
 	applyEach(t, m, openReopened(), appendOf(0, "trimmed"), appendOf(0, "old"), trimReopened(1))
 	snapshot, err := m.PrepareSnapshot()
 	must(t, err)
@@ -187,9 +189,9 @@ func TestReopenedPartitionAfterCut(t *testing.T) {
 	var sent bytes.Buffer
 	must(t, m.SaveSnapshot(snapshot, &sent, nil))
 	must(t, m.checkpoints.save(checkpoint))
-	receiver, _ := openMachine(t, crashfs.New(2), "b0")
+	receiver, _ := openMachine(t, crashfs.New(2))
 	must(t, receiver.RecoverFromSnapshot(&sent, nil))
-	restarted, _ := openMachine(t, disk, "b1")
+	restarted, _ := openMachine(t, disk)
 	for from, m := range map[string]*Machine{"snapshot": receiver, "checkpoint": restarted} {
 		if got := recordsOf(t, m); !slices.Equal(got, []string{"0/1 old"}) {
 			t.Errorf("the %s has the records %q", from, got)

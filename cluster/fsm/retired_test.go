@@ -20,7 +20,7 @@ import (
 // machineWith returns a machine on the real disk with two partitions, each of which has many records with a text.
 func machineWith(t *testing.T, text string) *Machine {
 	t.Helper()
-	m := testMachine(t.TempDir()+"/shard", log.OS(), "b0")
+	m := testMachine(t.TempDir()+"/shard", log.OS())
 	_, err := m.Open(nil)
 	must(t, err)
 	t.Cleanup(func() { _ = m.Close() })
@@ -106,7 +106,7 @@ func TestRetiredFilesAfterACrash(t *testing.T) {
 	must(t, err)
 	must(t, m.RecoverFromSnapshot(bytes.NewReader(stream(t, machineWith(t, "y"))), nil))
 	must(t, m.Close())
-	again := testMachine(m.dir.path, log.OS(), "b0")
+	again := testMachine(m.dir.path, log.OS())
 	_, err = again.Open(nil)
 	must(t, errors.Join(err, again.Close()))
 	if _, err := os.Stat(m.dir.retired()); !errors.Is(err, fs.ErrNotExist) {
@@ -118,7 +118,7 @@ func TestRetiredFilesAfterACrash(t *testing.T) {
 // moving to the shard. Some of the records that arrived between these two are older than the first one.
 func TestBackupsDuringOneImport(t *testing.T) {
 	t.Parallel()
-	m, _ := openMachine(t, crashfs.New(1), "b0")
+	m, _ := openMachine(t, crashfs.New(1))
 	id, index := state.PartitionID{Topic: 7}, uint64(0)
 	update := func(timeMs int64, command func(dst []byte) []byte) {
 		index++
@@ -151,7 +151,7 @@ func TestBackupsDuringOneImport(t *testing.T) {
 	})
 	backUp()
 
-	restored, _ := openMachine(t, crashfs.New(2), "b0")
+	restored, _ := openMachine(t, crashfs.New(2))
 	r, err := restored.Restore(&newestState, func(*state.State) {})
 	must(t, err)
 	for i, one := range records {

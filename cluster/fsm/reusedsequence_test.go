@@ -45,11 +45,11 @@ var handovers = map[string]func(p *participant, disk *crashfs.Disk){
 	"none": func(*participant, *crashfs.Disk) {},
 	"restart": func(p *participant, disk *crashfs.Disk) {
 		must(p.t, p.Sync())
-		p.Machine, _ = openMachine(p.t, disk.Crash(), "b1")
+		p.Machine, _ = openMachine(p.t, disk.Crash())
 	},
 	"image": func(p *participant, disk *crashfs.Disk) {
 		must(p.t, errors.Join(p.SaveImage(nil), p.Sync()))
-		p.Machine, _ = openMachine(p.t, disk.Crash(), "b1")
+		p.Machine, _ = openMachine(p.t, disk.Crash())
 	},
 	"snapshot": func(p *participant, _ *crashfs.Disk) { p.Machine = fromSnapshot(p.t, p.Machine) },
 	"backup": func(p *participant, _ *crashfs.Disk) {
@@ -58,7 +58,7 @@ var handovers = map[string]func(p *participant, disk *crashfs.Disk){
 		defer cut.Release()
 		var saved, records bytes.Buffer
 		must(p.t, errors.Join(cut.SaveState(&saved), cut.SaveRecords(&records, nil)))
-		p.Machine, _ = openMachine(p.t, crashfs.New(2), "b0")
+		p.Machine, _ = openMachine(p.t, crashfs.New(2))
 		r, err := p.Restore(&saved, func(*state.State) {})
 		must(p.t, err)
 		must(p.t, errors.Join(r.Records(&records, true), r.Finish()))
@@ -66,7 +66,7 @@ var handovers = map[string]func(p *participant, disk *crashfs.Disk){
 	},
 	"split": func(p *participant, _ *crashfs.Disk) {
 		old, ids := p.store, []state.PartitionID{ledger}
-		p.Machine, _ = openMachine(p.t, crashfs.New(2), "b0")
+		p.Machine, _ = openMachine(p.t, crashfs.New(2))
 		p.do(proposal.EncodeOpenImport(nil, []state.Trim{{ID: ledger}}))
 		frames, err := old.logs[ledger].Read(0, 1<<20, nil)
 		must(p.t, err)
@@ -138,7 +138,7 @@ func TestReusedSequences(t *testing.T) {
 		for handover, hand := range handovers {
 			t.Run(name+"/"+handover, func(t *testing.T) {
 				disk := crashfs.New(1)
-				m, _ := openMachine(t, disk, "b0")
+				m, _ := openMachine(t, disk)
 				p := &participant{m, t, 1000}
 				p.do(proposal.EncodeOpen(nil, ledger.Topic, []int32{0}), txnStep(proposal.TxnOpen, first), a, b, a, b)
 				p.do(s.before...)

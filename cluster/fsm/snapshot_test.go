@@ -39,7 +39,7 @@ func stream(t *testing.T, from *Machine) []byte {
 func fromSnapshot(t *testing.T, from *Machine) *Machine {
 	t.Helper()
 	disk := crashfs.New(3)
-	m, _ := openMachine(t, disk, "b0")
+	m, _ := openMachine(t, disk)
 	rng := rand.New(rand.NewPCG(9, 9))
 	if err := apply(rng, m, (&script{rng: rng}).entries(10), 0); err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func fromSnapshot(t *testing.T, from *Machine) *Machine {
 		t.Fatalf("recover: %v", err)
 	}
 	// What was recovered is durable.
-	again, index := openMachine(t, disk.Crash(), "b1")
+	again, index := openMachine(t, disk.Crash())
 	if index != m.store.Applied() {
 		t.Fatalf("after a power cut the machine is at %d, not %d", index, m.store.Applied())
 	}
@@ -58,7 +58,7 @@ func fromSnapshot(t *testing.T, from *Machine) *Machine {
 func TestDamagedSnapshotIsRefused(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(4, 4))
-	a, _ := openMachine(t, crashfs.New(1), "b0")
+	a, _ := openMachine(t, crashfs.New(1))
 	if err := apply(rng, a, (&script{rng: rng}).entries(30), 0); err != nil {
 		t.Fatal(err)
 	}
@@ -71,12 +71,12 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 			damaged[rng.IntN(len(damaged))] ^= 1 << rng.IntN(8)
 		}
 		disk := crashfs.New(2)
-		m, _ := openMachine(t, disk, "b0")
+		m, _ := openMachine(t, disk)
 		if err := m.RecoverFromSnapshot(bytes.NewReader(damaged), nil); err == nil {
 			t.Fatal("a damaged snapshot was taken")
 		}
 		// What is left is an empty machine, not half of one.
-		again, index := openMachine(t, disk, "b0")
+		again, index := openMachine(t, disk)
 		if index != 0 || len(again.store.state.Partitions()) != 0 {
 			t.Fatalf("a refused snapshot left index %d and %v", index, again.store.state.Partitions())
 		}
@@ -86,7 +86,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 func TestLostCheckpointIsNoticed(t *testing.T) {
 	t.Parallel()
 	disk := crashfs.New(1)
-	m, _ := openMachine(t, disk, "b0")
+	m, _ := openMachine(t, disk)
 	rng := rand.New(rand.NewPCG(4, 4))
 	if err := apply(rng, m, (&script{rng: rng}).entries(30), 0); err != nil {
 		t.Fatal(err)
@@ -94,7 +94,7 @@ func TestLostCheckpointIsNoticed(t *testing.T) {
 	if err := disk.Remove(m.dir.checkpoint()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := testMachine(m.dir.path, disk.FS(), "b0").Open(nil); fault.KindOf(err) != fault.Corrupt {
+	if _, err := testMachine(m.dir.path, disk.FS()).Open(nil); fault.KindOf(err) != fault.Corrupt {
 		t.Fatalf("open without a checkpoint: %v", err)
 	}
 }
@@ -144,7 +144,7 @@ func TestSnapshotOfLargeState(t *testing.T) {
 // TestSnapshotOfTrimmedFrame: of a frame whose first records were deleted, only the others are sent.
 func TestSnapshotOfTrimmedFrame(t *testing.T) {
 	t.Parallel()
-	m, _ := openMachine(t, crashfs.New(1), "b0")
+	m, _ := openMachine(t, crashfs.New(1))
 	id := state.PartitionID{Topic: 1}
 	cmd := proposal.EncodeOpen(header(7), id.Topic, []int32{0})
 	cmd = (&proposal.Append{Partition: id, Block: block("a", "b", "c", "d")}).Encode(cmd)
@@ -161,7 +161,7 @@ func TestSnapshotOfTrimmedFrame(t *testing.T) {
 // it, because they were there when it was made. Their files are removed once it is complete, even if nothing is written.
 func TestSnapshotOfRemovedRecords(t *testing.T) {
 	t.Parallel()
-	m, _ := openMachine(t, crashfs.New(1), "b0")
+	m, _ := openMachine(t, crashfs.New(1))
 	a, b := state.PartitionID{Topic: 1}, state.PartitionID{Topic: 2}
 	cmd := proposal.EncodeOpen(proposal.EncodeOpen(header(7), a.Topic, []int32{0}), b.Topic, []int32{0})
 	cmd = (&proposal.Append{Partition: a, Block: block("a", "b", "c")}).Encode(cmd)
@@ -187,7 +187,7 @@ func TestSnapshotOfRemovedRecords(t *testing.T) {
 	if stored, err := m.dir.stored(); err != nil || len(stored) != 1 || m.CheckpointDue() {
 		t.Errorf("after the snapshot, there are %v, %v", stored, err)
 	}
-	again, _ := openMachine(t, crashfs.New(2), "b0")
+	again, _ := openMachine(t, crashfs.New(2))
 	must(t, again.RecoverFromSnapshot(&content, nil))
 	if got := recordsOf(t, again); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("%q, want %q", got, want)

@@ -81,9 +81,9 @@ func TestVisibilityDuringRecovery(t *testing.T) {
 	rng, ahead := testenv.Rand(t), 0
 	for range 30 {
 		entries, visible := txnHistory(rng, 40)
-		disk, boots := crashfs.New(rng.Uint64()), 0
+		disk := crashfs.New(rng.Uint64())
 		for crashes, done := 0, false; !done; crashes++ {
-			m := New(Config{Shard: 2, Dir: "/data/shards/2", FS: disk.FS(), BootID: fmt.Sprint(boots), SegmentBytes: 400})
+			m := New(Config{Shard: 2, Dir: "/data/shards/2", FS: disk.FS(), SegmentBytes: 400})
 			index, err := m.Open(nil)
 			must(t, err)
 			if len(m.store.replayed) > 0 {
@@ -107,7 +107,7 @@ func TestVisibilityDuringRecovery(t *testing.T) {
 					t.Fatalf("after a snapshot, readers get %v, want %v", got, visible[len(entries)])
 				}
 			} else if rng.IntN(3) > 0 {
-				disk, boots = disk.Crash(), boots+1
+				disk = disk.Crash()
 			}
 		}
 	}
@@ -155,7 +155,7 @@ func TestTrimInsideOpenTransactions(t *testing.T) {
 // TestImportedRecordsWaitForTheirState: a move copies records before it is known which of them were aborted.
 func TestImportedRecordsWaitForTheirState(t *testing.T) {
 	t.Parallel()
-	m, _ := openMachine(t, crashfs.New(1), "b0")
+	m, _ := openMachine(t, crashfs.New(1))
 	p := &participant{m, t, 1000}
 	records := proposal.Import{Partition: ledger, Runs: []proposal.Run{{TimeMs: 1, Block: block("a")}}}
 	p.do(proposal.EncodeOpenImport(nil, []state.Trim{{ID: ledger}}), records.Encode(nil))

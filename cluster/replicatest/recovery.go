@@ -31,10 +31,8 @@ func (r *Replica) openRaftLog(files log.FS) (*raftlog.DB, error) {
 	return raftlog.Open(RaftDir(filepath.Dir(filepath.Dir(r.Dir))), raftlog.Options{FS: files})
 }
 
-func (r *Replica) openMachine(files log.FS, bootID string) (*fsm.Machine, error) {
-	m := fsm.New(fsm.Config{Shard: r.Shard, Dir: r.Dir, FS: files, BootID: bootID, Unpacker: r.Unpacker})
-	_, err := m.Open(nil)
-	return m, err
+func (r *Replica) newMachine(files log.FS) *fsm.Machine {
+	return fsm.New(fsm.Config{Shard: r.Shard, Dir: r.Dir, FS: files, Unpacker: r.Unpacker})
 }
 
 // CheckRecovery starts a copy of the replica from crashed, which is the node's disk as an earlier crash would have left
@@ -42,12 +40,12 @@ func (r *Replica) openMachine(files log.FS, bootID string) (*fsm.Machine, error)
 // must a second copy that is restored from a snapshot of the first.
 //
 // compared is false if there was nothing to compare with, for example because the entries have been removed.
-func (r *Replica) CheckRecovery(crashed *crashfs.Disk, bootID string) (compared bool, err error) {
+func (r *Replica) CheckRecovery(crashed *crashfs.Disk) (compared bool, err error) {
 	want, err := describe(r.Machine)
 	if err != nil || want == nil {
 		return false, err
 	}
-	recovered, err := r.recover(crashed, bootID)
+	recovered, err := r.recover(crashed)
 	if err != nil {
 		return false, err
 	}
@@ -67,7 +65,7 @@ func (r *Replica) CheckRecovery(crashed *crashfs.Disk, bootID string) (compared 
 
 // recover opens the raft log and the state machine. It checks that each has what the other relies on, and that the
 // committed entries are those of the other replicas.
-func (r *Replica) recover(crashed *crashfs.Disk, bootID string) (*fsm.Machine, error) {
+func (r *Replica) recover(crashed *crashfs.Disk) (*fsm.Machine, error) {
 	db, err := r.openRaftLog(crashed)
 	if err != nil {
 		return nil, err
@@ -79,17 +77,19 @@ func (r *Replica) recover(crashed *crashfs.Disk, bootID string) (*fsm.Machine, e
 	if err := r.Ledger.add(db, r.Shard, r.ID, snapshot.Index); err != nil {
 		return nil, err
 	}
-	m, err := r.openMachine(crashed, bootID)
+	m := r.newMachine(crashed)
+	reached, err := m.Load()
 	if err != nil {
 		return nil, err
 	}
 	switch applied, last := m.Store().Applied(), db.DurableIndex(r.Shard, r.ID); {
-	case applied > last:
-		return nil, fmt.Errorf("the state is at entry %d, and the raft log ends at %d", applied, last)
+	case reached > last:
+		return nil, fmt.Errorf("the files have entry %d, and the raft log ends at %d", reached, last)
 	case snapshot.Dummy && snapshot.OnDiskIndex > applied:
 		return nil, fmt.Errorf("the state is at entry %d, and the raft log relies on %d", applied, snapshot.OnDiskIndex)
 	}
-	return m, nil
+	_, err = m.Open(nil)
+	return m, err
 }
 
 // replay applies the entries of the node's raft log up to last. complete is false if the log no longer has them.
@@ -128,8 +128,8 @@ func (r *Replica) checkSnapshot(m *fsm.Machine, want *contents) error {
 	if err := m.SaveSnapshot(cut, &stream, nil); err != nil {
 		return err
 	}
-	restored, err := r.openMachine(crashfs.New(0), "")
-	if err != nil {
+	restored := r.newMachine(crashfs.New(0))
+	if _, err := restored.Open(nil); err != nil {
 		return err
 	}
 	defer restored.Close()

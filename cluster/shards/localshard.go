@@ -21,6 +21,7 @@ type Local struct {
 	Machine  *fsm.Machine
 	Repairs  *repair.Shard
 	Payloads *payloadrepair.Files
+	Reached  uint64       // the result of Machine.Load
 	received atomic.Int64 // bytes of raft entries received since Buffers.Drain last waited for them to be applied
 	stalled  atomic.Bool  // whether the last wait for buffer space timed out; see Buffers.AcceptsEntries
 }

@@ -21,8 +21,6 @@ type Machine struct {
 	Network Network
 	// FS has the data directory.
 	FS log.FS
-	// BootID changes whenever unsynced writes may have been lost, see cluster.Config.
-	BootID string
 	// Clock has the wall clock and the uptime. The parts of a node use runningNode.clock instead.
 	Clock Timekeeper
 	// Process has the limits and the memory use of the node.

@@ -143,7 +143,7 @@ func Open(
 	config.Restore, config.Getenv = c.Restore, c.getenv
 	config.TierStore, config.TierKeep = c.Tiering.store, c.Tiering.keep
 	config.Dir, config.Logger, config.Abort = c.DataDir, logger.With("component", "cluster"), abort
-	config.FS, config.BootID, config.OnReplica = c.Machine.FS, c.Machine.BootID, c.Machine.OnReplica
+	config.FS, config.OnReplica = c.Machine.FS, c.Machine.OnReplica
 	config.Dialer, config.Clock, config.After = c.Machine.Network, c.Machine.Clock.Now, c.Machine.Clock.After
 	config.Uptime = c.Machine.Clock.Uptime
 	config.Services, config.Memory = c.Kafka.services(), e.memory

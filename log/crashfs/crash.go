@@ -28,19 +28,30 @@ func (d *Disk) Crash() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.crashes++
-	return d.afterPowerCut(rand.New(rand.NewPCG(d.seed, d.crashes)))
+	return d.afterPowerCut(rand.New(rand.NewPCG(d.seed, d.crashes)), false)
+}
+
+// Remount is like Crash for a volume that fails while its file system still commits metadata. Half of the files keep
+// their length, so that lost writes at their end read as zeros.
+func (d *Disk) Remount() *Disk {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.crashes++
+	return d.afterPowerCut(rand.New(rand.NewPCG(d.seed, d.crashes)), true)
 }
 
 // Synced is like Crash for the power cut that loses everything that is not synced.
 func (d *Disk) Synced() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.afterPowerCut(nil)
+	return d.afterPowerCut(nil, false)
 }
 
 // afterPowerCut keeps no unsynced operation if rng is nil. The caller must hold mu.
-func (d *Disk) afterPowerCut(rng *rand.Rand) *Disk {
-	cut := powerCut{rng: rng, names: map[*node]map[string]*node{}, copies: map[*node]*node{}}
+func (d *Disk) afterPowerCut(rng *rand.Rand, keepsLengths bool) *Disk {
+	cut := powerCut{
+		rng: rng, keepsLengths: keepsLengths, names: map[*node]map[string]*node{}, copies: map[*node]*node{},
+	}
 	for _, i := range survivors(rng, len(d.pending)) {
 		d.pending[i].apply(cut.entries)
 	}
@@ -58,6 +69,8 @@ type powerCut struct {
 	names  map[*node]map[string]*node
 	copies map[*node]*node // all names of a file keep referring to one file
 	after  *Disk
+
+	keepsLengths bool // see Remount
 }
 
 // entries returns the surviving entries of a directory.
@@ -71,7 +84,7 @@ func (c *powerCut) entries(dir *node) map[string]*node {
 func (c *powerCut) copyOf(n *node) *node {
 	if !n.isDir() {
 		if c.copies[n] == nil {
-			c.copies[n] = n.crash(c.rng)
+			c.copies[n] = n.crash(c.rng, c.keepsLengths && c.rng.IntN(2) == 0)
 		}
 		return c.copies[n]
 	}
@@ -145,7 +158,7 @@ func (c clones) of(n *node) *node {
 }
 
 // crash returns the contents of a file after a power cut.
-func (n *node) crash(rng *rand.Rand) *node {
+func (n *node) crash(rng *rand.Rand, keepsLength bool) *node {
 	data := n.durable.clone()
 	kept := survivors(rng, len(n.pending))
 	for _, i := range kept {
@@ -157,6 +170,9 @@ func (n *node) crash(rng *rand.Rand) *node {
 		for _, piece := range op.tear(rng) {
 			data.apply(piece)
 		}
+	}
+	if keepsLength {
+		data.size = max(data.size, n.data.size)
 	}
 	return &node{data: data, durable: data.clone()}
 }

@@ -74,16 +74,19 @@ func (a *auditor) run(ctx context.Context, pause time.Duration) {
 
 func (a *auditor) audit(ctx context.Context, r *replicatest.Replica) {
 	p := a.process
-	how, remains, bootID := "power cut", (*crashfs.Disk).Crash, "after "+p.bootID
-	if a.rand.IntN(3) == 0 {
-		how, remains, bootID = "kill", (*crashfs.Disk).Clone, p.bootID
+	how, remains := "power cut", (*crashfs.Disk).Crash
+	switch a.rand.IntN(3) {
+	case 0:
+		how, remains = "kill", (*crashfs.Disk).Clone
+	case 1:
+		how, remains = "remount", (*crashfs.Disk).Remount
 	}
 	var crashed *crashfs.Disk
 	when := a.reachCrash(ctx, r, func() { crashed = remains(r.Disk) })
 	if crashed == nil || !p.isChecked() {
 		return
 	}
-	compared, err := r.CheckRecovery(crashed, bootID)
+	compared, err := r.CheckRecovery(crashed)
 	if err != nil && p.isChecked() && !r.Machine.Store().Closed() {
 		fatalf("shard %d of %s would not survive a %s %s: %v", r.Shard, p.node, how, when, err)
 	}

@@ -8,6 +8,5 @@ func (n *Node) SnapshotDisk() (putBack func()) {
 	return func() {
 		n.cluster.Logf("the disk of %s is put back", n)
 		n.Disk = n.cluster.newDisk(saved)
-		n.boots++
 	}
 }

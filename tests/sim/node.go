@@ -41,13 +41,12 @@ type Node struct {
 	// Objects is Cluster.Objects, unless a test gives the node another store. It applies from the next Start.
 	// With nil, --tier-to names a real folder.
 	Objects *ObjectStore
-	// Disk is replaced by Kill and CutPower.
+	// Disk is replaced by Kill, CutPower and Remount.
 	Disk *Disk
 	// Sidecar runs on the machine beside each process of the node, and has to return when ctx ends. It may be nil.
 	Sidecar func(ctx context.Context, host *simnet.Host)
 
 	cluster *Cluster
-	boots   int
 	process *process // nil if the node is down
 
 	invitation *membership.Invitation // with which it joins; nil for a founder
@@ -70,7 +69,6 @@ type process struct {
 	node     *Node
 	disk     *Disk
 	dataDir  string
-	bootID   string
 	aims     aims
 	promises promises
 	replicas replicas
@@ -117,7 +115,7 @@ func (n *Node) Start() {
 	p := &process{host: n.cluster.Net.Boot(n.IP), cancel: cancel, ended: make(chan struct{})}
 	p.logger = newLogger(&p.crashed).With("at", n.ID)
 	settings := n.Settings
-	settings.Machine = server.Machine{Network: p.host, FS: n.Disk, BootID: strconv.Itoa(n.boots), Clock: n.Clock}
+	settings.Machine = server.Machine{Network: p.host, FS: n.Disk, Clock: n.Clock}
 	settings.Machine.Process, settings.Machine.Databases = resources{}, n.Settings.Machine.Databases
 	settings.Machine.OnReplica = p.onReplica
 	if n.Objects != nil {
@@ -146,7 +144,7 @@ func (n *Node) Start() {
 
 // watch lets a new process report its moments, and starts the checks of its disk.
 func (n *Node) watch(ctx context.Context, p *process, settings server.Settings) {
-	p.node, p.disk, p.dataDir, p.bootID = n, n.Disk, settings.DataDir, settings.Machine.BootID
+	p.node, p.disk, p.dataDir = n, n.Disk, settings.DataDir
 	p.promises.process = p
 	p.host.Tap(p.tap)
 	p.disk.user.Store(p)
@@ -242,12 +240,15 @@ func Kill(nodes ...*Node) {
 // CutPower turns the machines of nodes off. They lose some or all of their unsynced writes.
 func CutPower(nodes ...*Node) {
 	crash(nodes, "powered off", (*simnet.Host).PowerOff, (*crashfs.Disk).Crash)
-	for _, n := range nodes {
-		n.boots++
-	}
 }
 
-// AimCrash makes the next Kill or CutPower that names this node first wait for a moment, as At does.
+// Remount ends nodes whose volumes fail and are mounted again. Their machines keep running, so this looks like Kill,
+// but each file loses a different part of its unsynced writes.
+func Remount(nodes ...*Node) {
+	crash(nodes, "remounted", (*simnet.Host).Kill, (*crashfs.Disk).Remount)
+}
+
+// AimCrash makes the next Kill, CutPower or Remount that names this node first wait for a moment, as At does.
 func (n *Node) AimCrash(m Moment) { n.crashAt = m }
 
 // interrupt calls f at the moment of the node's next crash.

@@ -17,7 +17,7 @@ import (
 func Machine(t testing.TB, shard, lastIndex uint64, commands ...[]byte) *fsm.Machine {
 	t.Helper()
 	dir := fmt.Sprint("/data/shards/", shard)
-	m := fsm.New(fsm.Config{Shard: shard, Dir: dir, FS: crashfs.New(shard).FS(), BootID: "b0"})
+	m := fsm.New(fsm.Config{Shard: shard, Dir: dir, FS: crashfs.New(shard).FS()})
 	if _, err := m.Open(nil); err != nil {
 		t.Fatal(err)
 	}
