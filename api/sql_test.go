@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -66,15 +67,18 @@ func TestSQLNeedsScopes(t *testing.T) {
 	if !strings.Contains(logged.String(), `path=/sql status=200 tables="[pay app.t]"`) {
 		t.Errorf("the audit log has %s", logged.String())
 	}
+	key := 1
 	for _, c := range [][2]string{
 		{`TABLE app.t`, "reader owner"},
-		{`INSERT INTO app.t VALUES (1)`, "writer owner"},
+		{`INSERT INTO app.t VALUES (NEW)`, "writer owner"},
+		{`INSERT INTO app.t VALUES (1) ON CONFLICT (k) DO UPDATE SET k = excluded.k`, "writer owner"},
+		{"COPY app.t FROM STDIN (ON_CONFLICT replace);\n1", "writer owner"},
 		{`INSERT INTO app.t VALUES (1) ON CONFLICT DO NOTHING`, "owner"},
 		{`INSERT INTO app.t VALUES (1) ON CONFLICT (k) DO UPDATE SET k = 1 WHERE false`, "owner"},
 		{`INSERT INTO app.t VALUES (1) ON CONFLICT (k) DO UPDATE SET k = (SELECT max(k) FROM pay)`},
 		{`INSERT INTO app.t VALUES (1) ON CONFLICT (k) DO UPDATE SET k = 1 WHERE EXISTS (TABLE app.v)`},
 		{`INSERT INTO pay VALUES (1) ON CONFLICT DO NOTHING`},
-		{`INSERT INTO app.t VALUES (1) RETURNING k`, "owner"},
+		{`INSERT INTO app.t VALUES (NEW) RETURNING k`, "owner"},
 		{`INSERT INTO app.t VALUES (1) RETURNING (SELECT max(k) FROM pay)`},
 		{`DELETE FROM app.t`, "owner"},
 		{`TABLE kv."app.n"`, "owner"},
@@ -89,7 +93,9 @@ func TestSQLNeedsScopes(t *testing.T) {
 		{`DROP TABLE pay`}, {`DROP TABLE missing`}, {`DROP MATERIALIZED VIEW app.m`}, {`DROP TABLE app.t CASCADE`},
 	} {
 		for _, token := range []string{"viewer", "reader", "writer", "owner"} {
-			a := s.do("POST", "/sql", strings.NewReader(c[0]), "Authorization: Bearer "+token)
+			key++
+			text := strings.ReplaceAll(c[0], "NEW", strconv.Itoa(key))
+			a := s.do("POST", "/sql", strings.NewReader(text), "Authorization: Bearer "+token)
 			if allowed := strings.Contains(c[1], token); allowed && a.status != 200 || !allowed && a.status != 403 {
 				t.Errorf("%s as %s: %d %s", c[0], token, a.status, a.body)
 			}

@@ -63,6 +63,9 @@ func answers(t *testing.T, url string, messages []byte) string {
 		switch m := message.(type) {
 		case *pgproto3.ErrorResponse:
 			fmt.Fprintln(&text, m.Severity, m.Code, "at", m.Position)
+			if m.Code == "23505" {
+				fmt.Fprintln(&text, m.Message, m.Detail, m.SchemaName, m.TableName, m.ConstraintName)
+			}
 		case *pgproto3.NoticeResponse:
 			fmt.Fprintln(&text, m.Severity, m.Code)
 		case *pgproto3.DataRow:

@@ -45,6 +45,9 @@ func TestForeignDataWrapper(t *testing.T) {
 		{`RELEASE a; COMMIT; BEGIN; TABLE orders; ROLLBACK`, "[]"},
 		{`INSERT INTO orders VALUES (3, 'east', 1); UPDATE orders SET amount = 2 WHERE id = 3`, "[]"},
 		{`SELECT sum FROM totals WHERE region = 'east'`, "[[7]]"},
+		{`BEGIN; DELETE FROM orders; INSERT INTO orders VALUES (9, 'east', 1); ROLLBACK; SELECT sum(id) FROM orders`, "[[6]]"},
+		{`BEGIN; INSERT INTO orders VALUES (4, 'west', 1); SAVEPOINT a; INSERT INTO orders VALUES (5, 'west', 1), (1, '', 1)`, "23505"},
+		{`ROLLBACK TO a; COMMIT; SELECT sum(id) FROM orders`, "[[10]]"},
 		{`ANALYZE items; SELECT reltuples FROM pg_class WHERE relname = 'items'`, "[[250]]"},
 		{`BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE orders`, "has to be READ ONLY"},
 	} {

@@ -65,7 +65,7 @@ func start(t testing.TB, tokens string, prepare ...func(*Server)) *node {
 			Scheduler: workload.New(workload.Config{Memory: n.budget.Pool(memory.Statements), Places: 1}),
 		}),
 		Gate:   gate.New(tokensOf(tokens), gate.Limits{Connections: 1000, RequestBytes: testBudget, ResponseBytes: testBudget}),
-		Limits: Limits{SessionBytes: testBudget}, Logger: logger, Memory: n.budget.Pool(memory.Statements),
+		Limits: Limits{SessionBytes: testBudget, WriteBytes: testBudget}, Logger: logger, Memory: n.budget.Pool(memory.Statements),
 	})
 	for _, change := range prepare {
 		change(n.Server)
@@ -87,8 +87,8 @@ func start(t testing.TB, tokens string, prepare ...func(*Server)) *node {
 
 func (n *node) checkReleased(t testing.TB) {
 	g := n.config.Gate
-	if held := [...]int64{g.Connections.Used(), g.Requests.Used(), g.Responses.Used(), n.memory.Used()}; held != [4]int64{} {
-		t.Errorf("connections, requests, responses and sessions still hold %v", held)
+	if held := [...]int64{g.Connections.Used(), g.Requests.Used(), g.Responses.Used(), n.memory.Used(), n.writes.Used()}; held != [5]int64{} {
+		t.Errorf("connections, requests, responses, sessions and transactions still hold %v", held)
 	}
 	n.budget.Balance()
 	if used := n.config.Memory.Used(); used != 0 {
@@ -135,5 +135,5 @@ func (c client) want(script, want string) (answer string) {
 }
 
 const createTotals = `CREATE TABLE orders (id int PRIMARY KEY, region text, amount int);
-	INSERT INTO orders VALUES (1, 'east', 5), (2, 'west', 7);
+	INSERT INTO orders VALUES (1, 'east', 5), (2, 'west', 7); COMMIT;
 	CREATE MATERIALIZED VIEW totals AS SELECT region, sum(amount) FROM orders GROUP BY region`

@@ -25,6 +25,7 @@ func TestConcurrentWritesAgainstPostgres(t *testing.T) {
 			`UPDATE t SET v = (SELECT sum(v) FROM t) WHERE k = 1`, `DELETE FROM t`, `DELETE FROM t WHERE k = 3`,
 			`INSERT INTO t VALUES (1, 9), (3, 9) ON CONFLICT (k) DO UPDATE SET v = 9`,
 			`INSERT INTO t VALUES (1, 9) ON CONFLICT DO NOTHING`,
+			`INSERT INTO t VALUES (3, 9)`, `INSERT INTO t VALUES (1, 9), (3, 9) ON CONFLICT (k) DO UPDATE SET v = excluded.v`,
 			`INSERT INTO log VALUES (1); UPDATE t SET v = 9 WHERE k = 1`,
 			`UPDATE t SET v = 8 WHERE k = 1; TABLE t; UPDATE t SET v = v + 1 WHERE k = 1`,
 			`TRUNCATE t; INSERT INTO t VALUES (1, 1); UPDATE t SET v = 2`,

@@ -20,22 +20,3 @@ func TestLowestLevelsChangeAfterQuery(t *testing.T) {
 	connect(t, start(t, "").url("")).want(`BEGIN ISOLATION LEVEL READ UNCOMMITTED; SELECT 1; SAVEPOINT s;
 		SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SHOW transaction_isolation`, "read committed")
 }
-
-func TestRefuseWritesInTransaction(t *testing.T) {
-	t.Parallel()
-	c := connect(t, start(t, "").url("")+"&options=-c%20leat.refuse_writes_in_transaction%3Don")
-	c.want(createTotals+`; PREPARE wipe AS DELETE FROM orders`, "[]")
-	for _, write := range []string{
-		`INSERT INTO orders VALUES (3)`, `UPDATE orders SET amount = 0 RETURNING id`, `DELETE FROM orders`, `EXECUTE wipe`,
-		`COPY orders FROM STDIN`, `TRUNCATE orders`, `DROP TABLE orders CASCADE`, `ALTER TABLE orders ADD COLUMN a int`,
-		`SELECT 1 AS a INTO other`, `CREATE VIEW v AS SELECT 1`, `COMMIT AND CHAIN; DELETE FROM orders`,
-		`RESET ALL; SAVEPOINT s; DELETE FROM orders`,
-	} {
-		c.want(`BEGIN; `+write, "25001")
-		c.want(`ROLLBACK; TABLE orders ORDER BY id`, "[[1 east 5] [2 west 7]]")
-	}
-	c.want(`BEGIN; REFRESH MATERIALIZED VIEW totals; TABLE totals; COMMIT`, "[]")
-	c.want(`BEGIN; SET LOCAL leat.refuse_writes_in_transaction = off; DELETE FROM orders WHERE id = 1; COMMIT`, "[]")
-	c.want(`BEGIN; DELETE FROM orders`, "25001")
-	c.want(`ROLLBACK; DELETE FROM orders RETURNING id`, "[[2]]")
-}

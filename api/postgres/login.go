@@ -69,7 +69,7 @@ func (c *conn) start(keepSlot func() bool) error {
 	}
 	c.session = session.New(c.life, session.Config{
 		Changes:  c.changesMeter(),
-		Executor: c.config.Executor, Client: c, Settings: values, Memory: c.memory,
+		Executor: c.config.Executor, Client: c, Settings: values, Memory: c.memory, Writes: c.writes,
 		Pool: c.config.Memory, Interrupt: func() { _ = c.socket.SetWriteDeadline(time.Unix(1, 0)) },
 		Guard: queries.SessionGuard(c.grants, func(details ...any) { c.audit(nil, details...) }),
 	})

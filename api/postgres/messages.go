@@ -70,7 +70,9 @@ func (c *conn) answer(kind byte, body []byte) error {
 	case 'F':
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "the message FunctionCall is not supported").
 			WithHint("Call the function in a SELECT.")
-	case 'S', 'H':
+	case 'S':
+		return c.sync()
+	case 'H':
 	case 'd', 'c', 'f': // the rest of a COPY that has failed
 	default:
 		c.end(violation("invalid frontend message type %d", kind))
@@ -89,11 +91,19 @@ func decoded[M any, P interface {
 	return handle(message)
 }
 
+// sync ends the implicit transaction of the messages since the last Sync.
+func (c *conn) sync() error {
+	if !c.session.HasWrites() {
+		return c.session.EndImplicit(c.ctx)
+	}
+	defer c.hangup.Begin().End()
+	return c.session.EndImplicit(c.stamped())
+}
+
 func (c *conn) ready() error {
-	status := c.session.Sync()
 	c.skipping, c.synced = false, true
 	c.reportSettings()
-	c.send(&pgproto3.ReadyForQuery{TxStatus: status})
+	c.send(&pgproto3.ReadyForQuery{TxStatus: c.session.Status()})
 	// After the flush, the reply of a quick client would look like a message that has waited behind this one.
 	c.arrivals.Expect(c.in.Buffered() > 0)
 	if c.interrupted.Swap(false) && (c.in.Buffered() > 0 || c.arrivals.HasNext()) {
@@ -133,11 +143,16 @@ func (c *conn) query(m *pgproto3.Query) error {
 	list, err := c.session.Parse(ctx, m.String)
 	if err == nil && len(list) == 0 {
 		c.complete("")
+		return c.session.EndImplicit(ctx)
 	}
 	for i := 0; i < len(list) && err == nil; i++ {
 		var tag string
 		c.result = result{}
-		if tag, err = c.session.Run(ctx, list[i], len(list) > 1); err == nil {
+		last := i == len(list)-1
+		if tag, err = c.session.Run(ctx, list[i], len(list) > 1, last); err == nil && last {
+			err = c.session.EndImplicit(ctx) // as in Postgres, the last tag confirms the commit
+		}
+		if err == nil {
 			c.complete(tag)
 			err = c.flushIfFull()
 		}
@@ -257,6 +272,13 @@ func (c *conn) execute(m *pgproto3.Execute) error {
 	}
 	if err != nil {
 		return err
+	}
+	if c.in.Buffered() == 0 && c.session.MayCommitAlone(c.ctx, p) {
+		// The next message decides how the write commits. It is on its way, because the client has not asked for an answer.
+		if _, err := c.in.Peek(1); err != nil {
+			c.end(errGone)
+			return errGone
+		}
 	}
 	defer c.hangup.Begin().End()
 	c.result = result{described: true, columns: p.Columns, formats: p.Formats}

@@ -123,15 +123,20 @@ func (c *conn) fail(err error) {
 	if errors.Is(err, errOtherColumns) {
 		m.Routine = "RevalidateCachedQuery"
 	}
-	if c.session.Fail() { // many drivers show nothing but the message
-		m.Message += "; the changes of the statements before this one have been stored, and are not rolled back"
-	}
+	c.session.Fail()
 	c.send(m)
 }
 
 func errorMessage(severity string, e *sqlstate.Error) *pgproto3.ErrorResponse {
-	return &pgproto3.ErrorResponse{
+	m := &pgproto3.ErrorResponse{
 		Severity: severity, SeverityUnlocalized: severity, Code: e.Code,
 		Message: printable(howto.Statements(e.Message)), Hint: printable(howto.Statements(e.Hint)),
+		Detail: printable(e.Detail), ConstraintName: printable(e.Constraint),
 	}
+	if schema, table, qualified := strings.Cut(e.Table, "."); qualified {
+		m.SchemaName, m.TableName = schema, table
+	} else if e.Table != "" {
+		m.SchemaName, m.TableName = "public", e.Table
+	}
+	return m
 }

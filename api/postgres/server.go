@@ -35,6 +35,7 @@ type Config struct {
 type Limits struct {
 	MessageBytes int           // of one message, 16 MiB
 	SessionBytes int64         // that all sessions keep between statements: 256 MiB, or half of Memory
+	WriteBytes   int64         // that all transactions keep of uncommitted writes: 2 GiB, or half of Memory
 	Timeout      time.Duration // for the rest of a message, and for a client to read on: 1 minute
 	Drain        time.Duration // for the last messages at shutdown, 2 s
 }
@@ -43,6 +44,7 @@ type Limits struct {
 type Server struct {
 	config   Config
 	memory   *gate.Budget // Limits.SessionBytes
+	writes   *gate.Budget // Limits.WriteBytes
 	sessions sync.Map     // *conn by cancelKey, once it has logged in
 	lastID   atomic.Uint32
 }
@@ -52,10 +54,11 @@ func New(c Config) *Server {
 	l := &c.Limits
 	l.MessageBytes = cmp.Or(l.MessageBytes, 16<<20)
 	l.SessionBytes = cmp.Or(l.SessionBytes, min(256<<20, c.Memory.Max()/2))
+	l.WriteBytes = cmp.Or(l.WriteBytes, min(2<<30, c.Memory.Max()/2))
 	l.Timeout, l.Drain = cmp.Or(l.Timeout, time.Minute), cmp.Or(l.Drain, 2*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	s := &Server{config: c, memory: gate.NewBudget(l.SessionBytes)}
-	c.Memory.Track(s.memory.Used)
+	s := &Server{config: c, memory: gate.NewBudget(l.SessionBytes), writes: gate.NewBudget(l.WriteBytes)}
+	c.Memory.Track(func() int64 { return s.memory.Used() + s.writes.Used() })
 	return s
 }
 

@@ -158,17 +158,6 @@ func TestUnreadRowsGiveWayUnderPressure(t *testing.T) {
 	}
 }
 
-func TestRollbackOfAWriteFails(t *testing.T) {
-	t.Parallel()
-	c := connect(t, start(t, "").url(""))
-	c.want(`BEGIN; CREATE TABLE t (a int); SAVEPOINT s; ROLLBACK TO s; INSERT INTO t VALUES (1)`, "[]")
-	c.want(`ROLLBACK TO s`, "1 earlier statement(s) have been stored")
-	c.want(`COMMIT`, "2 earlier statement(s) have been stored")
-	c.want(`BEGIN; ROLLBACK; TABLE t`, "[[1]]")
-	must(c.Conn().Write(encode(`INSERT INTO t VALUES (2); SELECT nope`, "R X")))
-	c.await("are not rolled back")
-}
-
 func TestLogHasNeitherRowsNorClosedCursors(t *testing.T) {
 	t.Parallel()
 	n := start(t, "")
@@ -282,8 +271,10 @@ func TestCopyStoresNoMisreadRows(t *testing.T) {
 func TestCursorOverReplacedTable(t *testing.T) {
 	t.Parallel()
 	c := connect(t, start(t, "").url(""))
-	const create = `CREATE TABLE t (a text); INSERT INTO t SELECT repeat('x', 5000) FROM generate_series(1, 1000);`
-	c.want(create+`DECLARE c CURSOR FOR TABLE t; DROP TABLE t;`+create+`MOVE ALL c`, "deleted while it was being read")
+	const create = `CREATE TABLE t (a text); INSERT INTO t SELECT repeat('x', 5000) FROM generate_series(1, 1000)`
+	c.want(create, "[]")
+	c.want(`DECLARE c CURSOR WITH HOLD FOR TABLE t; DROP TABLE t;`+create, "[]")
+	c.want(`MOVE ALL c`, "deleted while it was being read")
 	c.want(`DECLARE d CURSOR FOR TABLE t; DROP TABLE t; MOVE ALL d`, "deleted while it was being read")
 }
 
@@ -300,19 +291,6 @@ func TestLoginTimeout(t *testing.T) {
 	})
 	if err := known.Ping(t.Context()); err != nil {
 		t.Error(err)
-	}
-}
-
-func TestUpdateThatReplacesARowWarns(t *testing.T) {
-	t.Parallel()
-	var got []string
-	config := must(pgconn.ParseConfig(start(t, "").url("")))
-	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { got = append(got, n.Severity+" "+n.Code) }
-	c := client{must(pgconn.ConnectConfig(t.Context(), config)), t}
-	defer c.Conn().Close()
-	c.want(`CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2), (2); UPDATE t SET id = 2 WHERE id = 1`, "[]")
-	if want := "NOTICE 00000, WARNING 01000"; strings.Join(got, ", ") != want {
-		t.Errorf("got %q, want %s", got, want)
 	}
 }
 

@@ -11,13 +11,13 @@ func TestSubscription(t *testing.T) {
 	rows := c.want(createTotals+`; DECLARE c CURSOR WITH HOLD FOR SELECT * FROM subscribe(totals); FETCH ALL c`,
 		`[[upsert ["east"]  east 5] [upsert ["west"]  west 7] [consistent  `)
 	offset := strings.Fields(rows[strings.Index(rows, "consistent"):])[1]
-	c.want(`DELETE FROM orders WHERE id = 1; FETCH 100 c`, `[[delete ["east"]  east ] [consistent  `)
-	c.want(`INSERT INTO orders VALUES (3, 'west', 1); FETCH c`, `[[upsert ["west"]  west 8]]`)
+	c.want(`DELETE FROM orders WHERE id = 1; COMMIT; FETCH 100 c`, `[[delete ["east"]  east ] [consistent  `)
+	c.want(`INSERT INTO orders VALUES (3, 'west', 1); COMMIT; FETCH c`, `[[upsert ["west"]  west 8]]`)
 	c.want(`PREPARE resume AS SELECT leat_change, upper(s.region), sum FROM subscribe(totals, $1) s
 		WHERE leat_offset IS NULL LIMIT 2; EXECUTE resume('`+offset+`')`, `[[delete EAST ] [upsert WEST 8]]`)
 	c.want(`EXECUTE resume('soon')`, "22023")
 	c.want(`CREATE MATERIALIZED VIEW odd AS SELECT DISTINCT amount * '-Infinity'::float8 FROM orders;
-		DECLARE o CURSOR FOR SELECT * FROM subscribe(odd); MOVE ALL o; DELETE FROM orders; FETCH o`,
+		DECLARE o CURSOR WITH HOLD FOR SELECT * FROM subscribe(odd); MOVE ALL o; DELETE FROM orders; COMMIT; FETCH o`,
 		`[[delete ["-Inf"]  -Infinity]]`)
 	c.want(`DECLARE z CURSOR FOR SELECT 1 FROM subscribe(totals) LIMIT 0; FETCH ALL z`, "[]")
 	c.want(`SELECT * FROM subscribe(orders)`, "42809")
@@ -43,7 +43,7 @@ func TestSlowSubscribers(t *testing.T) {
 	fetching.want(`DECLARE c CURSOR WITH HOLD FOR `+wide, "[]")
 	must(copying.Conn().Write(encode(`COPY (` + wide + `) TO STDOUT`)))
 	copying.await("consistent")
-	fetching.want(`INSERT INTO orders SELECT i, 'z' || i, 1 FROM generate_series(3, 4000) i; SELECT count(*) FROM totals`, "4000")
+	fetching.want(`INSERT INTO orders SELECT i, 'z' || i, 1 FROM generate_series(3, 4000) i; COMMIT; SELECT count(*) FROM totals`, "4000")
 	copying.await("zzz")
 	fetching.want(`MOVE ALL c; FETCH c`, "zzz")
 	if used := usedMemory() - before; used > 32<<20 {

@@ -155,6 +155,8 @@ func sqlFault(err error, script string, completed int) error {
 	case f != nil:
 	case slices.Contains([]string{"0A", "2B", "3F", "42", "54"}, state.Code[:2]):
 		f = fault.New(fault.Invalid, "invalid_sql", "%s", state.Message)
+	case state.Detail != "":
+		f = fault.New(fault.Unprocessable, "statement_failed", "%s: %s", state.Message, state.Detail)
 	default:
 		f = fault.New(fault.Unprocessable, "statement_failed", "%s", state.Message)
 	}

@@ -14,11 +14,11 @@ import (
 var ErrLockOrder = errLockOrder
 
 // StopRenewing makes a lock time out, as if its node had failed.
-func StopRenewing(lock bus.Lock) { lock.(*heldLock).stopRenewing() }
+func StopRenewing(lock bus.Lock) { lock.(*topicLock).stopRenewing() }
 
 // Hold turns a transaction into a lock that is renewed within timeout.
 func (l *Manager) Hold(topic bus.Topic, txn *transactions.Statement, timeout time.Duration) bus.Lock {
-	return newHeldLock(l.topics, l.shards, topic, txn, timeout)
+	return newHeldLock(l.topics, l.shards, txn, timeout).in(topic, nil)
 }
 
 // Lowest returns a partition in the shard with the lowest ID.

@@ -26,24 +26,29 @@ const (
 	renewalsPerTimeout = 5
 	// abortTimeout is how long Abort keeps trying. After that, the transaction is left to time out.
 	abortTimeout = 3 * time.Second
-	// outcomeEvery is the interval at which heldLock.Committed checks whether the open transactions of other producers
+	// outcomeEvery is the interval at which topicLock.Committed checks whether the open transactions of other producers
 	// have committed or aborted.
 	outcomeEvery = 10 * time.Millisecond
 )
 
 var errNotApplied = errors.New("this node lacks records that the shard has acknowledged")
 
-// heldLock is the open transaction of a SQL statement, which normally locks its partitions. It implements bus.Lock.
+// heldLock is the open transaction of a SQL statement, which normally locks its partitions.
 type heldLock struct {
 	topics LockedPartitions
 	shards *shards.Set
-	topic  bus.Topic
 	txn    *transactions.Statement
-	ends   map[int32]log.Offset
 	early  earlyPrepare
 
 	stopRenewing func() // stops the renewals of the lock, and waits until they have stopped
 	ending       iolock.Once
+}
+
+// topicLock is the part of a heldLock in one topic. It implements bus.Lock.
+type topicLock struct {
+	*heldLock
+	topic bus.Topic
+	ends  map[int32]log.Offset
 
 	mu        sync.Mutex
 	sequences map[int32]int32 // the number of records appended so far, by partition
@@ -51,7 +56,7 @@ type heldLock struct {
 
 // newHeldLock returns the lock for a transaction, and starts a goroutine that renews the lock before it times out.
 func newHeldLock(
-	topics LockedPartitions, set *shards.Set, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
+	topics LockedPartitions, set *shards.Set, txn *transactions.Statement, timeout time.Duration,
 ) *heldLock {
 	ctx, cancel := context.WithCancel(set.Context())
 	var renewing sync.WaitGroup
@@ -61,7 +66,7 @@ func newHeldLock(
 		}
 	})
 	return &heldLock{
-		topics: topics, shards: set, topic: topic, txn: txn, sequences: make(map[int32]int32),
+		topics: topics, shards: set, txn: txn,
 		stopRenewing: func() {
 			cancel()
 			renewing.Wait()
@@ -69,16 +74,27 @@ func newHeldLock(
 	}
 }
 
-func (l *heldLock) Ends() map[int32]log.Offset { return l.ends }
+// in returns the part of the lock in a topic. Call it once for each topic.
+func (l *heldLock) in(topic bus.Topic, ends endOffsets) *topicLock {
+	part := &topicLock{heldLock: l, topic: topic, ends: map[int32]log.Offset{}, sequences: map[int32]int32{}}
+	for id, end := range ends {
+		if id.Topic == topic.ID {
+			part.ends[id.Partition] = end
+		}
+	}
+	return part
+}
+
+func (l *topicLock) Ends() map[int32]log.Offset { return l.ends }
 
 // PrepareEarly starts the prepare phase of the two-phase commit in the background. Call it before any Append.
 //
 // A prepared transaction must finish quickly, because it blocks reads of its partitions at later moments. So after
-// PrepareEarly, heldLock.Committed does not wait for other producers' transactions. It fails with bus.CodeLockLost
+// PrepareEarly, topicLock.Committed does not wait for other producers' transactions. It fails with bus.CodeLockLost
 // instead.
 func (l *heldLock) PrepareEarly(ctx context.Context) { l.early.start(ctx, l.txn.Ref) }
 
-func (l *heldLock) Append(ctx context.Context, partition int32, block log.Block) (log.Offset, error) {
+func (l *topicLock) Append(ctx context.Context, partition int32, block log.Block) (log.Offset, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	producer := &bus.Producer{ID: l.txn.Ref.Producer, Epoch: l.txn.Ref.Epoch, Transactional: true}
@@ -92,7 +108,7 @@ func (l *heldLock) Append(ctx context.Context, partition int32, block log.Block)
 	return done.Base, asLockLost(err)
 }
 
-func (l *heldLock) Committed(
+func (l *topicLock) Committed(
 	ctx context.Context, partition int32, in bus.OffsetRange, want func(*log.Record) bool,
 ) ([]log.Record, error) {
 	found, err := l.find(ctx, partition, in, want)
@@ -121,7 +137,7 @@ func (l *heldLock) Committed(
 }
 
 // find returns copies of the records in a range for which want returns true, including uncommitted and aborted ones.
-func (l *heldLock) find(
+func (l *topicLock) find(
 	ctx context.Context, partition int32, in bus.OffsetRange, want func(*log.Record) bool,
 ) (found []log.Record, err error) {
 	const readBytes = 1 << 20
@@ -153,7 +169,7 @@ func (l *heldLock) find(
 }
 
 // awaitOutcomes waits until all other transactions with records at or before lastOffset have committed or aborted.
-func (l *heldLock) awaitOutcomes(ctx context.Context, partition int32, lastOffset log.Offset) error {
+func (l *topicLock) awaitOutcomes(ctx context.Context, partition int32, lastOffset log.Offset) error {
 	undecided := func(p bus.ProducerState) bool {
 		return p.ID != l.txn.Ref.Producer && p.OpenFrom >= 0 && p.OpenFrom <= lastOffset
 	}
@@ -172,7 +188,7 @@ func (l *heldLock) awaitOutcomes(ctx context.Context, partition int32, lastOffse
 	}
 }
 
-func (l *heldLock) countHidden(ctx context.Context, partition int32, from, to log.Offset) (int64, error) {
+func (l *topicLock) countHidden(ctx context.Context, partition int32, from, to log.Offset) (int64, error) {
 	n, _, err := shards.ReadPartition(ctx, l.shards, l.topic.Name, partition, func(id state.PartitionID) reads.Hidden {
 		return reads.Hidden{ID: id, From: from, To: to}
 	})

@@ -75,22 +75,41 @@ func NewManager(
 // Lock locks the given partitions of a topic. The error is bus.CodePartitionLocked if other locks were not released in
 // time.
 func (l *Manager) Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
-	return l.begin(ctx, bus.LockPrefix, topic, partitions)
+	return l.beginIn(ctx, bus.LockPrefix, topic, partitions)
+}
+
+// LockAll is like Lock for several topics. partitions[i] and the lock at index i belong to topics[i]. The locks are one
+// transaction, so Commit or Abort of any of them ends them all.
+func (l *Manager) LockAll(ctx context.Context, topics []bus.Topic, partitions [][]int32) ([]bus.Lock, error) {
+	return l.begin(ctx, bus.LockPrefix, topics, partitions)
 }
 
 // BeginPassing begins a transaction that bypasses the locks on the given partitions. Unlike Lock, it does not wait for
 // other statements, and does not block them.
 func (l *Manager) BeginPassing(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
-	return l.begin(ctx, bus.PassingPrefix, topic, partitions)
+	return l.beginIn(ctx, bus.PassingPrefix, topic, partitions)
 }
 
-func (l *Manager) begin(ctx context.Context, prefix string, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+func (l *Manager) beginIn(ctx context.Context, prefix string, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+	locks, err := l.begin(ctx, prefix, []bus.Topic{topic}, [][]int32{partitions})
+	if err != nil {
+		return nil, err
+	}
+	return locks[0], nil
+}
+
+func (l *Manager) begin(
+	ctx context.Context, prefix string, topics []bus.Topic, partitions [][]int32,
+) (locks []bus.Lock, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	ids, shardIDs := make([]state.PartitionID, len(partitions)), make([]uint64, len(partitions))
-	for i, p := range partitions {
-		ids[i] = state.PartitionID{Topic: topic.ID, Partition: p}
-		shardIDs[i] = l.shardOf(ids[i])
+	var ids []state.PartitionID
+	var shardIDs []uint64
+	for i, topic := range topics {
+		for _, p := range partitions[i] {
+			id := state.PartitionID{Topic: topic.ID, Partition: p}
+			ids, shardIDs = append(ids, id), append(shardIDs, l.shardOf(id))
+		}
 	}
 	serial := 0
 	if prefix == bus.LockPrefix && slices.ContainsFunc(ids, l.seemsLocked) {
@@ -101,10 +120,14 @@ func (l *Manager) begin(ctx context.Context, prefix string, topic bus.Topic, par
 		if err != nil {
 			return nil, asLockLost(err)
 		}
-		held := newHeldLock(l.topics, l.shards, topic, txn, lockTimeout)
+		held := newHeldLock(l.topics, l.shards, txn, lockTimeout)
 		held.early = earlyPrepare{participants: l.participants, shards: l.shards, partitions: ids, shardIDs: shardIDs}
-		if held.ends, err = l.open(ctx, txn.Ref, ids, serial); err == nil {
-			return held, nil
+		ends, err := l.open(ctx, txn.Ref, ids, serial)
+		if err == nil {
+			for _, topic := range topics {
+				locks = append(locks, held.in(topic, ends))
+			}
+			return locks, nil
 		}
 		held.Abort()
 		if !errors.Is(err, errLockOrder) {
@@ -125,6 +148,9 @@ func (l *Manager) shardOf(id state.PartitionID) uint64 {
 	return shard
 }
 
+// endOffsets has the end offsets that partitions had when they were locked.
+type endOffsets map[state.PartitionID]log.Offset
+
 var errLockOrder = errors.New("waiting for the lock could cause a deadlock")
 
 // open locks the given partitions for a transaction, and returns their end offsets. serial is the number of shards to
@@ -135,8 +161,8 @@ var errLockOrder = errors.New("waiting for the lock could cause a deadlock")
 // holds the lowest contested shard wins.
 func (l *Manager) open(
 	ctx context.Context, txn state.TxnRef, ids []state.PartitionID, serial int,
-) (map[int32]log.Offset, error) {
-	ends, until := make(map[int32]log.Offset, len(ids)), time.Now().Add(lockWait)
+) (endOffsets, error) {
+	ends, until := make(endOffsets, len(ids)), time.Now().Add(lockWait)
 	var held []uint64
 	for pause, unordered := time.Millisecond, 0; ; {
 		parts := l.remainingShards(ids, ends)
@@ -185,7 +211,7 @@ func (l *Manager) open(
 type shardLock struct {
 	shard uint64
 	ids   []state.PartitionID
-	ends  map[int32]log.Offset
+	ends  endOffsets
 	err   error
 }
 
@@ -196,16 +222,16 @@ func (l *Manager) lacksLeader(part *shardLock) bool {
 
 // remainingShards returns a shardLock for each shard that still has partitions to lock, in ascending order of ID.
 // A partition is already locked if ends has an offset for it.
-func (l *Manager) remainingShards(ids []state.PartitionID, ends map[int32]log.Offset) (parts []*shardLock) {
+func (l *Manager) remainingShards(ids []state.PartitionID, ends endOffsets) (parts []*shardLock) {
 	byShard := make(map[uint64][]state.PartitionID)
 	for _, id := range ids {
-		if _, locked := ends[id.Partition]; !locked {
+		if _, locked := ends[id]; !locked {
 			shard := l.shardOf(id)
 			byShard[shard] = append(byShard[shard], id)
 		}
 	}
 	for _, shard := range slices.Sorted(maps.Keys(byShard)) {
-		parts = append(parts, &shardLock{shard: shard, ids: byShard[shard], ends: make(map[int32]log.Offset)})
+		parts = append(parts, &shardLock{shard: shard, ids: byShard[shard], ends: endOffsets{}})
 	}
 	return parts
 }
@@ -222,7 +248,7 @@ func (l *Manager) openAll(ctx context.Context, txn state.TxnRef, parts []*shardL
 }
 
 // openIn locks the partitions of c, which all belong to one shard, and adds their end offsets to the map ends.
-func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends map[int32]log.Offset) error {
+func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends endOffsets) error {
 	code, body := proposal.NotOpen, []byte(nil)
 	if shard != 0 {
 		encoded := c.Encode(nil)
@@ -245,7 +271,7 @@ func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, end
 	}
 	r := &wire.Reader{Rest: body}
 	for _, id := range c.Partitions {
-		ends[id.Partition] = log.Offset(r.Uint())
+		ends[id] = log.Offset(r.Uint())
 	}
 	return r.Err
 }

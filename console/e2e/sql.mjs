@@ -215,7 +215,8 @@ check('specs over tables and running totals are time lines too', async () => {
   await call(
     'POST',
     '/sql',
-    `INSERT INTO shop.sales SELECT n, date '2023-12-31' + n, 'York', 1 FROM generate_series(3, 120) n`,
+    `INSERT INTO shop.sales SELECT n, date '2023-12-31' + n, 'York', 1 FROM generate_series(3, 120) n
+     ON CONFLICT (id) DO UPDATE SET day = excluded.day, city = excluded.city, amount = excluded.amount`,
   )
   for (const query of [
     spec('dates', 'day'),

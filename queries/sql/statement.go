@@ -185,7 +185,7 @@ func (r *reader) verb() string {
 func insteadOfStatement(node *ast.Node) string {
 	switch node.Node.(type) {
 	case *ast.Node_TransactionStmt:
-		return "Leave it out: there are no transactions, and each statement takes effect by itself."
+		return "A transaction needs a session on --sql-port. Here each statement takes effect by itself."
 	case *ast.Node_RenameStmt, *ast.Node_AlterObjectSchemaStmt:
 		return "The name also identifies a topic or a field in its records. Change a view with CREATE OR REPLACE, or " +
 			"give a table and its columns other names in a view."

@@ -66,6 +66,17 @@ func (r *reader) onConflict(n *ast.InsertStmt) *OnConflict {
 	return c
 }
 
+// CopiesExcluded reports whether the clause is a DO UPDATE without a condition, which gives each of its columns the
+// value of the same column in EXCLUDED.
+func (c *OnConflict) CopiesExcluded() bool {
+	for i, value := range c.values {
+		if !slices.Equal(identifiers(value.GetColumnRef().GetFields()), []string{excludedName, c.Columns[i].Name}) {
+			return false
+		}
+	}
+	return c.Columns != nil && c.where == nil && c.alias != excludedName
+}
+
 // ErrNoSuchKey returns the error for a clause that names something other than the key of its table.
 func (c *OnConflict) ErrNoSuchKey() error {
 	return sqlstate.At(sqlstate.Errorf(sqlstate.InvalidColumnReference,

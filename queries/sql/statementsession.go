@@ -268,7 +268,7 @@ func (r *reader) transaction(n *ast.TransactionStmt) *Transaction {
 	case t.Tag == "START":
 		t.Tag = "START TRANSACTION"
 	case strings.Contains(t.Tag, "PREPARE"):
-		r.refuse(0, "a prepared transaction", "Each statement takes effect by itself.")
+		r.refuse(0, "a prepared transaction", "End the transaction with COMMIT or ROLLBACK.")
 	}
 	return t
 }

@@ -47,9 +47,10 @@ type Update struct {
 // CopyFrom is COPY … FROM STDIN.
 type CopyFrom struct {
 	Object
-	Columns []AssignedColumn // nil: all columns of the table
-	Format  copytext.Format
-	Data    string // the lines that follow the statement in its script
+	Columns  []AssignedColumn // nil: all columns of the table
+	Format   copytext.Format
+	Data     string // the lines that follow the statement in its script
+	Replaces bool   // ON_CONFLICT replace: a row replaces the one that has its key
 }
 
 // Defaults has the text of the value that DEFAULT stands for in each assigned column; nil for null.
@@ -266,19 +267,34 @@ func (r *reader) copyFrom(n *ast.CopyStmt) *CopyFrom {
 		"Send the rows from the client, as in "+howto.CopyCSV)
 	r.refuseClause(n.WhereClause != nil, "WHERE in COPY", "Copy all rows, and filter them in a view.")
 	c := &CopyFrom{Object: r.object(n.Relation), Data: r.Data, Format: r.copyFormat(n)}
+	for _, node := range n.Options {
+		if o := node.GetDefElem(); o.Defname == onConflictOption {
+			c.Replaces = strings.EqualFold(optionText(o.Arg), "replace")
+			if !c.Replaces && !strings.EqualFold(optionText(o.Arg), "error") {
+				r.fail(int(o.Location), sqlstate.Errorf(sqlstate.InvalidParameterValue, "ON_CONFLICT must be error or replace"))
+			}
+		}
+	}
 	for _, name := range identifiers(n.Attlist) {
 		c.Columns = append(c.Columns, AssignedColumn{Name: name, At: c.At})
 	}
 	return c
 }
 
+// onConflictOption is an option of COPY … FROM that Postgres lacks.
+const onConflictOption = "on_conflict"
+
 func (r *reader) copyFormat(n *ast.CopyStmt) (f copytext.Format) {
 	for _, node := range n.Options {
 		o := node.GetDefElem()
+		if o.Defname == onConflictOption && n.IsFrom {
+			continue
+		}
 		if !f.Set(o.Defname, optionText(o.Arg)) || f.Binary && (!r.inSession || f != copytext.Format{Binary: true}) {
 			r.fail(int(o.Location), sqlstate.Errorf(sqlstate.FeatureNotSupported, "COPY with this %s is not supported",
 				strings.ToUpper(o.Defname)).WithHint(
-				"The options are FORMAT text or csv, HEADER, NULL, and one byte each for DELIMITER, QUOTE and ESCAPE."))
+				"The options are FORMAT text or csv, HEADER, NULL, ON_CONFLICT, and one byte each for DELIMITER, QUOTE and "+
+					"ESCAPE."))
 		}
 	}
 	return f

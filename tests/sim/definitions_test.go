@@ -34,6 +34,9 @@ func TestDefinitions(t *testing.T) {
 			awaitSpreadLeaders(c)
 			for _, table := range definitions.all[:3] {
 				insert := fmt.Sprintf("INSERT INTO %s (k, v) VALUES (%d, %d), (%d, 1)", table.name, r.IntN(4), r.IntN(50), 4+r.IntN(4))
+				if table.keyed {
+					insert += " ON CONFLICT (k) DO UPDATE SET v = excluded.v"
+				}
 				inserts += "; " + insert
 				answerOf(c, insert)
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -121,6 +122,13 @@ func TestRoundTripsWithoutReplicas(t *testing.T) {
 	})
 }
 
+var lastKey atomic.Int32
+
+// withNewKey replaces NEW in a statement by a key that no row has.
+func withNewKey(text string) string {
+	return strings.ReplaceAll(text, "NEW", fmt.Sprint(lastKey.Add(-1)))
+}
+
 func countStatementTrips(z zoneClient) {
 	for _, s := range []struct {
 		most float64
@@ -132,18 +140,19 @@ func countStatementTrips(z zoneClient) {
 		{2, "TABLE kv.config"},
 		{2, "SELECT * FROM sales, twice"},
 		{2, "SELECT * FROM sales WHERE id = 1"},
-		{4, "INSERT INTO stock VALUES (1, 1)"},
+		{4, "INSERT INTO stock VALUES (NEW, 1)"},
+		{4, "INSERT INTO stock VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET n = excluded.n"},
 		{4, "INSERT INTO stock VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET n = 2"},
 		{4, "UPDATE stock SET n = n + 1 WHERE id = 1"},
 		{4, "UPDATE stock SET n = n + 1 WHERE id = 1 RETURNING n"},
-		{10, "INSERT INTO stock SELECT * FROM sales"},
+		{10, "INSERT INTO stock SELECT * FROM sales ON CONFLICT (id) DO UPDATE SET n = excluded.n"},
 		{10, "UPDATE stock SET n = n + 1"},
 		{10, "DELETE FROM stock WHERE id > (SELECT max(id) - 3 FROM stock)"},
 	} {
 		what := fmt.Sprintf("%s at %s", s.text, z.node)
-		wantTrips(z.c, what+" over HTTP", s.most, func() error { return z.overHTTP(s.text) })
-		wantTrips(z.c, what+" as a simple query", s.most, func() error { return z.simple(s.text) })
-		wantTrips(z.c, what+" as an extended query", s.most, func() error { return z.extended(s.text) })
+		wantTrips(z.c, what+" over HTTP", s.most, func() error { return z.overHTTP(withNewKey(s.text)) })
+		wantTrips(z.c, what+" as a simple query", s.most, func() error { return z.simple(withNewKey(s.text)) })
+		wantTrips(z.c, what+" as an extended query", s.most, func() error { return z.extended(withNewKey(s.text)) })
 	}
 	for range 3 { // the plan is kept from the second run on
 		wantTrips(z.c, "a prepared lookup at "+z.node.ID, 2, func() error {

@@ -149,8 +149,16 @@ func (m *mirror) copyRows(r *mirrored) error {
 	for some := range slices.Chunk(deleted, 100) {
 		m.leat.must(`DELETE FROM "` + table + `" WHERE ` + strings.Join(some, " OR "))
 	}
+	upsert := ""
+	if r.key != "" || !m.appends {
+		var set []string
+		for _, name := range m.leat.must(`TABLE "` + table + `" LIMIT 0`).names {
+			set = append(set, fmt.Sprintf(`"%s" = excluded."%[1]s"`, name))
+		}
+		upsert = " ON CONFLICT (" + key + ") DO UPDATE SET " + commas(set)
+	}
 	for some := range slices.Chunk(written, 200) {
-		if _, err := m.leat.run(`INSERT INTO "` + table + `" VALUES ` + commas(some)); err != nil {
+		if _, err := m.leat.run(`INSERT INTO "` + table + `" VALUES ` + commas(some) + upsert); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ func (r *reference) load(h history) {
 			}
 		}
 		for _, c := range slices.Concat(changes, round.changes) {
-			script = append(script, c.before, c.text)
+			script = append(script, c.text)
 		}
 		changes = nil
 	}

@@ -107,23 +107,22 @@ func (t table) value(c *chooser, column int) string {
 // change is a statement that writes to a table.
 type change struct {
 	table, text string
-	// before is what Postgres runs first. An INSERT in Leat replaces the row with the same key.
-	before string
 }
 
+// insert returns an upsert, if the table has a key.
 func (t table) insert(c *chooser) change {
-	var values []string
-	key := "false"
-	if t.key > 0 {
-		key = "true"
-	}
+	var values, key, set []string
 	for i, column := range t.columns {
-		values = append(values, t.value(c, i))
+		values, set = append(values, t.value(c, i)), append(set, column.name+" = excluded."+column.name)
 		if i < t.key {
-			key += " AND " + column.name + " = " + values[i]
+			key = append(key, column.name)
 		}
 	}
-	return change{t.name, "INSERT INTO " + t.name + " VALUES (" + commas(values) + ")", t.delete(key)}
+	text := "INSERT INTO " + t.name + " VALUES (" + commas(values) + ")"
+	if key != nil {
+		text += " ON CONFLICT (" + commas(key) + ") DO UPDATE SET " + commas(set)
+	}
+	return change{t.name, text}
 }
 
 func (t table) delete(where string) string { return "DELETE FROM " + t.name + " WHERE " + where }

@@ -294,7 +294,8 @@ func (f *freezer) sqlClient(t *testing.T) orderClient {
 				return err
 			}
 		}
-		if _, err = conn.Exec(ctx, "INSERT INTO orders VALUES ($1, $2)", order, state); err == nil && state == "new" {
+		_, err = conn.Exec(ctx, "INSERT INTO orders VALUES ($1, $2)"+replacingState, order, state)
+		if err == nil && state == "new" {
 			kept.Store(order, conn)
 		} else {
 			_ = conn.Close(ctx)

@@ -213,7 +213,7 @@ func (s *staleScene) httpWrites() []staleWrite {
 		s.overHTTP("POST", "/broker/delete-before",
 			fmt.Sprintf(`{"topic":%q,"partition":0,"before_offset":1}`, s.topic("trim"))),
 		s.overHTTP("DELETE", "/broker/topics/"+s.topic("delete"), ""),
-		s.overHTTP("POST", "/sql", "INSERT INTO "+s.table("posted")+" VALUES (1, 'old')"),
+		s.overHTTP("POST", "/sql", "INSERT INTO "+s.table("posted")+" VALUES (2, 'old')"),
 	}
 }
 
@@ -252,11 +252,14 @@ func (s *staleScene) overHTTP(method, path, body string) staleWrite {
 	return staleWrite{name: method + " " + path, send: send, receive: receive}
 }
 
+// replacingState makes an upsert of an INSERT into a table with the columns id and state.
+const replacingState = " ON CONFLICT (id) DO UPDATE SET state = excluded.state"
+
 // table creates and observes a table with one row.
 func (s *staleScene) table(name string) string {
 	name = s.absentTopic(name)
 	s.post("/sql", "CREATE TABLE IF NOT EXISTS "+name+" (id int PRIMARY KEY, state text)")
-	s.post("/sql", "INSERT INTO "+name+" VALUES (1, 'new')")
+	s.post("/sql", "INSERT INTO "+name+" VALUES (1, 'new')"+replacingState)
 	return name
 }
 
@@ -265,14 +268,16 @@ func (s *staleScene) sqlWrites() []staleWrite {
 	view := s.prefix + "view"
 	observePath[struct{}](s, "/queries/"+view)
 	return []staleWrite{
-		s.overSQL("INSERT", query("INSERT INTO "+s.table("inserted")+" VALUES (1, 'old')")),
+		s.overSQL("INSERT", query("INSERT INTO "+s.table("inserted")+" VALUES (2, 'old')")),
+		s.overSQL("upsert", query("INSERT INTO "+s.table("upserted")+" VALUES (1, 'old')"+replacingState)),
+		s.overSQL("transaction", query("BEGIN; DELETE FROM "+s.table("committed")+"; COMMIT")),
 		s.overSQL("DELETE", query("DELETE FROM "+s.table("deleted"))),
 		s.overSQL("CREATE MATERIALIZED VIEW", query("CREATE MATERIALIZED VIEW "+view+" AS SELECT * FROM "+s.table("viewed"))),
 		s.overSQL("DROP TABLE", query("DROP TABLE "+s.table("dropped"))),
 		s.overSQL("UPDATE with a parameter", &pgproto3.Parse{Query: "UPDATE " + s.table("updated") + " SET state = $1"},
 			&pgproto3.Bind{Parameters: [][]byte{[]byte("old")}}, &pgproto3.Execute{}, &pgproto3.Sync{}),
 		s.overSQL("COPY", query("COPY "+s.table("copied")+" FROM STDIN"),
-			&pgproto3.CopyData{Data: []byte("1\told\n")}, &pgproto3.CopyDone{}),
+			&pgproto3.CopyData{Data: []byte("2\told\n")}, &pgproto3.CopyDone{}),
 	}
 }
 

@@ -24,7 +24,7 @@ func (s *Session) run(ctx context.Context, p *statements.Prepared, params []*sca
 	case *sql.Show:
 		return "SHOW", s.show(c)
 	case *sql.Transaction:
-		return s.transact(c)
+		return s.transact(ctx, c)
 	case *sql.Prepare:
 		return "PREPARE", sqlstate.Moved(s.Prepare(ctx, c.Name, c.Text, c.Params), p.Offset+c.TextAt)
 	case *sql.Execute:
@@ -73,10 +73,10 @@ func (s *Session) execute(ctx context.Context, r statements.Request, p *statemen
 	return s.stream.tag, err
 }
 
-// write executes a statement that changes rows or tables, and counts it unless it is known to have changed nothing.
+// write executes a statement that changes rows or definitions. It counts the latter, unless nothing has changed.
 func (s *Session) write(ctx context.Context, r statements.Request, p *statements.Prepared) (tag string, _ error) {
-	if err := s.checkWritable(p.Command); err != nil {
-		return "", err
+	if s.Settings().ReadOnly() {
+		return "", sqlstate.Errorf(sqlstate.ReadOnlySQLTransaction, "cannot write in a read-only transaction")
 	}
 	if c, ok := p.Command.(*sql.CopyFrom); ok {
 		columns, err := s.config.Executor.Describe(ctx, r, p.Statement, nil)
@@ -91,19 +91,22 @@ func (s *Session) write(ctx context.Context, r statements.Request, p *statements
 	skipped := false
 	r.Skipped = func() { skipped = true }
 	tag, err := s.execute(ctx, r, p)
-	if e := sqlstate.As(err); e == nil && !skipped && !strings.HasSuffix(tag, " 0") ||
-		e != nil && e.Code == sqlstate.StatementCompletionUnknown {
-		s.state.writes++
+	switch p.Command.(type) {
+	case *sql.Insert, *sql.Update, *sql.Delete, *sql.CopyFrom, *sql.Truncate, *sql.Refresh:
+	default:
+		if err == nil && !skipped {
+			s.state.definitions++
+		}
 	}
 	return tag, err
 }
 
 func (s *Session) discard() error {
-	if s.block.open {
+	if s.block.open || s.HasWrites() {
 		return sqlstate.Errorf(sqlstate.ActiveSQLTransaction, "DISCARD ALL cannot run inside a transaction block")
 	}
 	s.closePortals(func(*Portal) bool { return true })
-	s.leaveMoment()
+	s.leaveTransaction()
 	s.state.lasting, s.state.current = s.config.Settings, s.config.Settings
 	_, err := s.deallocate("")
 	return err

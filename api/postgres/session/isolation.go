@@ -18,14 +18,18 @@ func (s *Session) query(params []*scalar.Expr) (statements.Request, error) {
 	r, level := s.request(params), s.Settings().Isolation()
 	if level == settings.Serializable && !s.Settings().ReadOnly() {
 		return r, sqlstate.Errorf(sqlstate.FeatureNotSupported, "a SERIALIZABLE transaction has to be READ ONLY").
-			WithHint("Add READ ONLY, or use REPEATABLE READ. A statement that writes is serializable by itself, " +
-				"but a transaction cannot combine it with other statements.")
+			WithHint("Add READ ONLY, or use REPEATABLE READ. A commit checks the rows that a transaction has written, " +
+				"but not those that it has only read.")
 	}
 	b := &s.block
-	if b.moment == nil && level.KeepsMoment() && (b.open || b.script || b.pipeline) {
-		b.moment = new(statements.Transaction)
+	if b.txn == nil && (b.open || b.continues) {
+		b.txn = &statements.Transaction{Repeatable: level.KeepsMoment(), Memory: writeMemory{s.config.Writes, s.config.Pool}}
 	}
-	b.queried, r.Transaction = true, b.moment
+	// A last statement that depends on no earlier one commits by itself, and so runs again after a conflict.
+	if b.open || b.continues || b.txn.HasWrites() || b.txn.HasMoment() {
+		r.Transaction = b.txn
+	}
+	b.queried = true
 	return r, nil
 }
 
@@ -51,22 +55,23 @@ func (s *Session) keepIsolation(next *settings.Values) (*settings.Values, error)
 	return next, nil
 }
 
-// leaveMoment lets the next query choose a level and a moment again.
-func (s *Session) leaveMoment() {
-	moment := s.block.moment
-	s.block.moment, s.block.queried = nil, false
-	s.release(moment)
+// leaveTransaction discards the uncommitted writes, and lets the next query choose a level and a moment again.
+func (s *Session) leaveTransaction() {
+	txn := s.block.txn
+	txn.RollBackTo(0)
+	s.block.txn, s.block.queried = nil, false
+	s.release(txn)
 }
 
-// release ends a moment unless the transaction or a cursor still reads it. A cursor WITH HOLD can be the last.
-func (s *Session) release(moment *statements.Transaction) {
-	if moment == nil || moment == s.block.moment {
+// release ends txn unless it is current, or a cursor still reads its moment. A cursor WITH HOLD can be the last.
+func (s *Session) release(txn *statements.Transaction) {
+	if txn == nil || txn == s.block.txn {
 		return
 	}
 	for _, p := range s.portals {
-		if p.moment == moment {
+		if p.txn == txn {
 			return
 		}
 	}
-	moment.End()
+	txn.End()
 }

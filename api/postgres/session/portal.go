@@ -28,7 +28,7 @@ type Portal struct {
 	bytes  int64
 	hold   bool                    // it outlives its transaction
 	cursor *statements.Cursor      // nil unless its rows are fetched in parts
-	moment *statements.Transaction // that cursor reads; nil if it has its own
+	txn    *statements.Transaction // in which cursor was opened; nil if there is none
 	unsent [][]codecs.Value        // rows of RETURNING
 	verb   string                  // the tag of a write with RETURNING, up to its count
 	ran    bool
@@ -89,9 +89,9 @@ func (s *Session) ClosePortal(name string) {
 func (s *Session) stop(p *Portal) {
 	if p.cursor != nil {
 		p.cursor.Close()
-		moment := p.moment
-		p.cursor, p.moment = nil, nil
-		s.release(moment)
+		txn := p.txn
+		p.cursor, p.txn = nil, nil
+		s.release(txn)
 	}
 }
 
@@ -103,12 +103,29 @@ func (s *Session) closePortals(which func(*Portal) bool) {
 	}
 }
 
+// MayCommitAlone reports whether p is a write that would commit by itself if Sync followed it. It is false for COPY,
+// whose client waits for an answer before it sends more.
+func (s *Session) MayCommitAlone(ctx context.Context, p *Portal) bool {
+	if s.block.open || s.HasWrites() || p.ran {
+		return false
+	}
+	prepared, err := s.usable(ctx, p.Statement)
+	if err != nil { // Execute reports it
+		return false
+	}
+	switch prepared.Command.(type) {
+	case *sql.Insert, *sql.Update, *sql.Delete, *sql.Truncate, *sql.Execute:
+		return true
+	}
+	return false
+}
+
 // Execute runs a portal until it has given so many rows, or all for 0. An empty statement has no tag.
 // pipeline says that further statements may follow before Sync.
 func (s *Session) Execute(
 	ctx context.Context, p *Portal, rows int64, pipeline bool,
 ) (tag string, suspended bool, _ error) {
-	s.block.pipeline = pipeline
+	s.block.continues = pipeline
 	if !p.ran && rows > 0 {
 		if err := s.openBound(ctx, p); err != nil {
 			return "", false, err
@@ -141,7 +158,7 @@ func (s *Session) open(p *Portal, r statements.Request, prepared *statements.Pre
 		return err
 	}
 	p.ran, p.bytes, p.cursor = true, p.bytes+bytes, s.config.Executor.Open(s.life, r, prepared)
-	p.moment = r.Transaction
+	p.txn = r.Transaction
 	return nil
 }
 

@@ -42,7 +42,9 @@ type Config struct {
 	Settings *settings.Values
 	// Memory is shared by all sessions, for what they keep between statements.
 	Memory *gate.Budget
-	// Pool includes Memory. Sessions keep less while it is short. It may be nil.
+	// Writes is shared by all sessions, for the uncommitted writes of their transactions.
+	Writes *gate.Budget
+	// Pool includes Memory and Writes. Sessions keep less while it is short. It may be nil.
 	Pool *memory.Pool
 	// Interrupt and Changes are those of statements.Request.
 	Interrupt func()
@@ -90,7 +92,7 @@ func New(ctx context.Context, c Config) *Session {
 // Close ends the cursors and the transaction, and releases all memory.
 func (s *Session) Close() {
 	s.closePortals(func(*Portal) bool { return true })
-	s.leaveMoment()
+	s.leaveTransaction()
 	s.parsed.clear()
 	s.memory.Set(0)
 }
@@ -107,6 +109,20 @@ func (s *Session) keep(bytes int64) error {
 	if held > maxBytes || !s.memory.Take(bytes) {
 		return sqlstate.Errorf(sqlstate.OutOfMemory, "prepared statements, cursors and savepoints take too much memory").
 			WithHint("Close those that are no longer needed. A session can keep %d MiB.", maxBytes>>20)
+	}
+	return nil
+}
+
+// writeMemory is the statements.Budget of a transaction.
+type writeMemory struct {
+	*gate.Budget
+	pool *memory.Pool
+}
+
+func (m writeMemory) Take(bytes int64) error {
+	if used := m.Used() + bytes; used > max(minBytes, m.pool.Limit()) || !m.Budget.Take(bytes) {
+		return sqlstate.Errorf(sqlstate.OutOfMemory, "the node cannot hold %d MiB of uncommitted writes", used>>20).
+			WithHint("Transactions keep their writes in memory. Commit more often, or load the rows with autocommit.")
 	}
 	return nil
 }
@@ -128,9 +144,9 @@ func (s *Session) Parse(ctx context.Context, script string) ([]sql.Statement, er
 }
 
 // Run executes a statement without parameters, and returns its tag. several says that its script has others, which
-// then count as a transaction block.
-func (s *Session) Run(ctx context.Context, statement sql.Statement, several bool) (tag string, _ error) {
-	s.block.script = several
+// then count as a transaction block. last says that none of them follows.
+func (s *Session) Run(ctx context.Context, statement sql.Statement, several, last bool) (tag string, _ error) {
+	s.block.script, s.block.continues = several, !last
 	return s.run(ctx, &statements.Prepared{Statement: statement}, nil)
 }
 

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -10,54 +11,79 @@ import (
 	"leat/queries/sql/sqlstate"
 )
 
-// A transaction covers the settings and the portals of a session, but not its writes: each of these is stored when its
-// statement ends. So a rollback that would have to undo one does the rest of its work, and then fails.
+// A transaction covers the writes, the settings and the portals of a session. A change of a definition takes effect at
+// once, and a rollback warns that it stays.
 
 // state is what a rollback returns to.
 type state struct {
-	lasting, current *settings.Values // without and with the changes that end with the transaction
-	writes, portals  int64            // counts since the session began
+	lasting, current     *settings.Values // without and with the changes that end with the transaction
+	definitions, portals int64            // counts since the session began
 }
 
-// block is the current transaction. Unless BEGIN has opened it, it ends at the next call of Sync.
+// block is the current transaction. Unless BEGIN has opened it, it is committed by the next call of EndImplicit.
 type block struct {
 	open, failed bool
 	script       bool // see Session.Run
-	pipeline     bool // see Session.Execute
+	continues    bool // further statements may follow the current one before EndImplicit
 	queried      bool // a query has run, so the isolation level is fixed
 	began        state
 	savepoints   []savepoint
-	moment       *statements.Transaction // nil unless its queries share one
+	txn          *statements.Transaction // nil until a query needs it
 }
 
 type savepoint struct {
-	name  string
-	state state
+	name   string
+	state  state
+	writes int // see statements.Transaction.Savepoint
 }
 
 func (p savepoint) bytes() int64 { return int64(256 + len(p.name) + 2*p.state.current.Bytes()) }
 
-// Sync ends a transaction that BEGIN has not opened. It returns the status for the message ReadyForQuery.
-func (s *Session) Sync() byte {
+// EndImplicit commits and ends a transaction that BEGIN has not opened. Call it after the last statement of a script,
+// and for the message Sync.
+func (s *Session) EndImplicit(ctx context.Context) error {
+	if s.block.open {
+		return nil
+	}
+	defer s.end()
+	return s.commit(ctx)
+}
+
+// HasWrites reports whether the transaction has uncommitted writes.
+func (s *Session) HasWrites() bool { return s.block.txn.HasWrites() }
+
+// Status returns the status for the message ReadyForQuery.
+func (s *Session) Status() byte {
 	switch {
 	case s.block.failed:
 		return 'E'
 	case s.block.open:
 		return 'T'
 	}
-	s.end()
 	return 'I'
 }
 
-// Fail has to be called for every error that the client gets. It reports whether the client may now believe that writes
-// have been undone.
-func (s *Session) Fail() (stored bool) {
+// Fail has to be called for every error that the client gets, before it is sent.
+func (s *Session) Fail() {
 	s.block.failed = s.block.open
 	if !s.block.open {
-		stored = s.rollBack(s.block.began) != nil
+		s.rollBack(s.block.began, 0)
 		s.end()
 	}
-	return stored
+}
+
+// commit stores the writes of the transaction. If that fails, it rolls the transaction back.
+func (s *Session) commit(ctx context.Context) error {
+	if !s.HasWrites() {
+		return nil
+	}
+	r := s.request(nil)
+	r.Transaction = s.block.txn
+	err := s.config.Executor.Commit(ctx, r)
+	if err != nil {
+		s.rollBack(s.block.began, 0)
+	}
+	return err
 }
 
 // checkUsable refuses a command in a transaction that has failed, unless it ends that.
@@ -69,32 +95,18 @@ func (s *Session) checkUsable(command any) error {
 		"current transaction is aborted, commands ignored until end of transaction block")
 }
 
-// checkWritable refuses a command that changes rows or definitions, if the settings say so.
-func (s *Session) checkWritable(command any) error {
-	if s.Settings().ReadOnly() {
-		return sqlstate.Errorf(sqlstate.ReadOnlySQLTransaction, "cannot write in a read-only transaction")
-	}
-	if _, onlyWaits := command.(*sql.Refresh); onlyWaits || !s.block.open || !s.Settings().RefusesWritesInTransaction() {
-		return nil
-	}
-	return sqlstate.Errorf(sqlstate.ActiveSQLTransaction,
-		"cannot write inside a transaction block, because ROLLBACK could not undo the write").
-		WithHint("Use autocommit, or allow it for one transaction with SET LOCAL %s = off.",
-			settings.RefuseWritesInTransaction)
-}
-
 func errNoBlock(what string) *sqlstate.Error {
 	return sqlstate.Errorf(sqlstate.NoActiveSQLTransaction, "%s can only be used in transaction blocks", what)
 }
 
-func (s *Session) transact(t *sql.Transaction) (tag string, _ error) {
+func (s *Session) transact(ctx context.Context, t *sql.Transaction) (tag string, _ error) {
 	switch {
 	case (t.Savepoint != "" || t.Chain) && !s.block.open:
 		return "", errNoBlock("a savepoint or AND CHAIN")
 	case t.Savepoint != "":
 		return t.Tag, s.useSavepoint(t)
 	case t.Tag == "COMMIT", t.Tag == "ROLLBACK":
-		return s.finish(t)
+		return s.finish(ctx, t)
 	case s.block.open:
 		s.config.Client.Warn(sqlstate.Errorf(sqlstate.ActiveSQLTransaction, "there is already a transaction in progress"))
 	}
@@ -103,13 +115,16 @@ func (s *Session) transact(t *sql.Transaction) (tag string, _ error) {
 	return t.Tag, err
 }
 
-func (s *Session) finish(t *sql.Transaction) (tag string, err error) {
+func (s *Session) finish(ctx context.Context, t *sql.Transaction) (tag string, err error) {
 	if !s.block.open {
 		s.config.Client.Warn(sqlstate.Errorf(sqlstate.NoActiveSQLTransaction, "there is no transaction in progress"))
 	}
 	ended := s.Settings()
 	if tag = t.Tag; tag == "ROLLBACK" || s.block.failed {
-		tag, err = "ROLLBACK", s.rollBack(s.block.began)
+		tag = "ROLLBACK"
+		s.rollBack(s.block.began, 0)
+	} else {
+		err = s.commit(ctx)
 	}
 	s.end()
 	if t.Chain && err == nil {
@@ -122,7 +137,7 @@ func (s *Session) finish(t *sql.Transaction) (tag string, err error) {
 
 func (s *Session) useSavepoint(t *sql.Transaction) error {
 	if t.Tag == "SAVEPOINT" {
-		p := savepoint{strings.Clone(t.Savepoint), s.state}
+		p := savepoint{strings.Clone(t.Savepoint), s.state, s.block.txn.Savepoint()}
 		err := s.keep(p.bytes())
 		if err == nil {
 			s.block.savepoints = append(s.block.savepoints, p)
@@ -137,7 +152,8 @@ func (s *Session) useSavepoint(t *sql.Transaction) error {
 			return nil
 		default:
 			s.releaseFrom(i + 1)
-			return s.rollBack(p.state)
+			s.rollBack(p.state, p.writes)
+			return nil
 		}
 	}
 	return sqlstate.Errorf(sqlstate.InvalidSavepointSpecification, "savepoint %q does not exist", t.Savepoint)
@@ -150,20 +166,20 @@ func (s *Session) releaseFrom(first int) {
 	s.block.savepoints = slices.Delete(s.block.savepoints, first, len(s.block.savepoints))
 }
 
-func (s *Session) rollBack(to state) error {
+// rollBack returns to an earlier state. writes is a result of statements.Transaction.Savepoint.
+func (s *Session) rollBack(to state, writes int) {
 	s.closePortals(func(p *Portal) bool { return p.number > to.portals })
+	s.block.txn.RollBackTo(writes)
 	s.state.lasting, s.state.current, s.block.failed = to.lasting, to.current, false
-	if n := s.state.writes - to.writes; n > 0 {
-		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "the changes of %d earlier statement(s) have been stored, "+
-			"and cannot be rolled back", n).WithHint("Each statement takes effect by itself, also within BEGIN and COMMIT. "+
-			"SET %s = on refuses such writes.", settings.RefuseWritesInTransaction)
+	if s.state.definitions > to.definitions {
+		s.config.Client.Warn(sqlstate.Errorf(sqlstate.Warning,
+			"CREATE, ALTER and DROP have taken effect at once, and are not rolled back"))
 	}
-	return nil
 }
 
 func (s *Session) end() {
 	s.closePortals(func(p *Portal) bool { return !p.hold })
-	s.leaveMoment()
+	s.leaveTransaction()
 	s.releaseFrom(0)
 	s.state.current = s.state.lasting
 	s.block = block{began: s.state}

@@ -93,6 +93,10 @@ func (r *sqlRun) run(cmd *cobra.Command, c *client.Client, args []string) error 
 	if len(pieces) == 0 {
 		return cli.Usagef("there is no statement to run")
 	}
+	several := len(pieces) > 1
+	if at := slices.IndexFunc(pieces, controlsTransaction); at >= 0 {
+		pieces = pieces[at : at+1] // the node refuses it, and has to do so before any other statement takes effect
+	}
 	for i, piece := range pieces {
 		statement, err := r.statement(piece)
 		switch {
@@ -105,10 +109,18 @@ func (r *sqlRun) run(cmd *cobra.Command, c *client.Client, args []string) error 
 			err = r.print(cmd.Context(), statement)
 		}
 		if err != nil {
-			return r.withPosition(err, script, piece, len(pieces) > 1)
+			return r.withPosition(err, script, piece, several)
 		}
 	}
 	return nil
+}
+
+// controlsTransaction reports whether a statement begins or ends a transaction, or uses a savepoint.
+func controlsTransaction(piece sqltext.Piece) bool {
+	for first := range sqltext.Tokens(piece.Text, 0) {
+		return first.Is("begin", "start", "commit", "end", "rollback", "abort", "savepoint", "release")
+	}
+	return false
 }
 
 func (r *sqlRun) script(args []string) (string, error) {

@@ -143,10 +143,11 @@ func (e *execution) replaceTable(ctx context.Context, name string, edit func(*sq
 			return nil, err
 		}
 		hasRecords, err := e.hasRecords(ctx, present.Topic)
+		hasRecords = hasRecords || e.pendingIn(present.Topic) != nil
 		if err = cmp.Or(err, present.CheckAlteration(next, hasRecords)); err != nil || !hasRecords {
 			return next, err
 		}
-		if err := e.checkRecords(ctx, present, next); err != nil || e.converged == nil {
+		if err := e.checkBothOutcomes(ctx, present, next); err != nil || e.converged == nil {
 			return next, err
 		}
 		return next, e.checkRemovedColumns(ctx, present, next)
@@ -173,6 +174,21 @@ func (e *execution) partitionsOf(ctx context.Context, name string) (list []bus.P
 func (e *execution) hasRecords(ctx context.Context, topic string) (bool, error) {
 	partitions, err := e.partitionsOf(ctx, topic)
 	return slices.ContainsFunc(partitions, func(p bus.Partition) bool { return p.End() > p.First }), err
+}
+
+// checkBothOutcomes is checkRecords for the rows that the table has after a commit of the transaction, and for those
+// after a rollback. The alteration stays in both cases.
+func (e *execution) checkBothOutcomes(ctx context.Context, present, next *sqltable.Definition) error {
+	if err := e.checkRecords(ctx, present, next); err != nil || e.pendingIn(present.Topic) == nil {
+		return err
+	}
+	defer func(t *Transaction) { e.Transaction = t }(e.Transaction)
+	e.Transaction = nil
+	err := e.checkRecords(ctx, present, next)
+	if isAboutRow(err) {
+		return sqlstate.As(err).WithHint("ALTER TABLE takes effect at once, so commit the changes of the rows first.")
+	}
+	return err
 }
 
 // checkRecords returns an error if the table has a row that could be read so far, and does not fit the next columns, or
@@ -225,9 +241,9 @@ func (e *execution) readColumns(
 		return nil, err
 	}
 	only := sqltable.ResolverFunc(func(sqltable.Request) (*sqltable.Definition, error) { return d, nil })
-	q := bound{catalog: sqltable.NewCatalog(only, true)}
+	q := bound{catalog: sqltable.NewCatalog(only, true), pending: e.pendingIn}
 	if q.Query, err = sql.Bind(s, sql.Options{Catalog: q.catalog, Once: true, Now: e.now}); err == nil {
-		e.writes = true // it has to see the newest rows, even in a transaction
+		e.writes, e.readsNewest = true, true
 		_, err = e.rows(ctx, q, func(row []codecs.Value) error {
 			for i, name := range columns {
 				if row[i].Kind != codecs.Null {

@@ -39,7 +39,7 @@ func TestAlterTable(t *testing.T) {
 		{`ALTER TABLE empty ADD a int DEFAULT 3 NOT NULL, ALTER id TYPE text; INSERT INTO empty VALUES ('k'); TABLE empty`, "k|3"},
 		{`ALTER TABLE t ALTER id TYPE bigint, ALTER code TYPE int, DROP note, ADD userId int; SELECT sum(code) FROM t`, "19"},
 		{`ALTER TABLE t ALTER userid SET DEFAULT greatest(1, 2), ALTER code SET NOT NULL;
-			INSERT INTO t (id, code) VALUES (1, 5); TABLE t ORDER BY id`, "1|5|2; 2|7|NULL"},
+			DELETE FROM t WHERE id = 1; INSERT INTO t (id, code) VALUES (1, 5); TABLE t ORDER BY id`, "1|5|2; 2|7|NULL"},
 		{`ALTER TABLE t ALTER userid DROP DEFAULT, SET (filter = 'id > 1'); TABLE t`, "2|7|NULL"},
 		{`ALTER TABLE t RESET (filter); SHOW CREATE TABLE t`,
 			"t|CREATE TABLE t (\n  id bigint NOT NULL,\n  code integer NOT NULL,\n  userId integer,\n  PRIMARY KEY (id)\n)"},

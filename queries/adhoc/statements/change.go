@@ -166,10 +166,10 @@ func (w *writer) insert(ctx context.Context, s *sql.Insert) error {
 		_, err := w.put(a.set(values))
 		return err
 	})
-	if err == nil {
-		w.noteRepeatedKeys()
+	if err != nil {
+		return err
 	}
-	return err
+	return w.requireNewKeys(ctx)
 }
 
 func (w *writer) update(ctx context.Context, s *sql.Update) error {
@@ -180,8 +180,6 @@ func (w *writer) update(ctx context.Context, s *sql.Update) error {
 	if err != nil {
 		return err
 	}
-	given := map[string]bool{} // the new keys
-	var moved keySet           // those that differ from the old key of their row
 	rows := s.Rows(a.defaults, columnNames(w.table.Columns))
 	err = w.eachChanged(ctx, rows, a.types, func(values, selected []codecs.Value) error {
 		copy(a.row, values[len(a.columns):])
@@ -190,20 +188,24 @@ func (w *writer) update(ctx context.Context, s *sql.Update) error {
 			return err
 		}
 		key, err := w.put(a.set(values[:len(a.columns)]), selected...)
-		if err == nil && given[string(key)] {
-			err = sqlstate.Errorf(sqlstate.UniqueViolation, "UPDATE gives the key %s to several rows", key)
-		}
-		given[string(key)] = true
 		if err != nil || bytes.Equal(key, old) {
 			return err
 		}
-		_, err = w.addKey(&moved, a.row)
-		return cmp.Or(err, w.remove(old))
+		return w.move(string(old), string(key))
 	})
+	if err == nil && len(w.oldKeys) > 0 {
+		err = w.requireNewKeys(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	return w.noteReplacedRows(ctx, moved)
+	return w.keepUndeclared(ctx)
+}
+
+// move deletes the old key of a row that an update has given another one.
+func (w *writer) move(from, to string) error {
+	w.oldKeys[to] = from
+	return cmp.Or(w.held.add(keyBytes(to)), w.remove([]byte(from)))
 }
 
 func (w *writer) delete(ctx context.Context, s *sql.Delete) error {
@@ -236,7 +238,7 @@ func (w *writer) eachChanged(
 		return err
 	}
 	own := len(q.Columns) - len(w.returning.selected)
-	return w.readChanged(ctx, q, func(row []codecs.Value) error { return take(row[:own], row[own:]) })
+	return w.read(ctx, q, func(row []codecs.Value) error { return take(row[:own], row[own:]) })
 }
 
 // claim returns the key of a row that is to be changed. It returns nil if a join has brought the row before.
@@ -251,7 +253,6 @@ func (w *writer) claim(row []codecs.Value) ([]byte, error) {
 		return nil, nil
 	}
 	w.seen[string(key)] = true
-	w.watch(key, cells)
 	if err := w.held.add(keyBytes(string(key))); err != nil {
 		return nil, err
 	}
@@ -283,6 +284,9 @@ func (w *writer) copyFrom(ctx context.Context, s *sql.CopyFrom) error {
 	if err != nil {
 		lines := max(strings.Count(before, "\n"), strings.Count(before, "\r"))
 		return Within(err, "COPY %s, line %d", w.table.Name, lines+1)
+	}
+	if !s.Replaces {
+		return w.requireNewKeys(ctx)
 	}
 	w.noteRepeatedKeys()
 	return nil
@@ -317,5 +321,7 @@ func Within(err error, format string, args ...any) error {
 	if e == nil {
 		return err
 	}
-	return &sqlstate.Error{Code: e.Code, Message: fmt.Sprintf(format, args...) + ": " + e.Message, Hint: e.Hint}
+	placed := *e
+	placed.Message, placed.Position = fmt.Sprintf(format, args...)+": "+e.Message, 0
+	return &placed
 }

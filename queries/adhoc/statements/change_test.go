@@ -7,7 +7,8 @@ func TestInsertUpdateDelete(t *testing.T) {
 	n := start(t, Limits{RecordBytes: 200})
 	n.want(`CREATE TABLE t (id int PRIMARY KEY, a varchar(300) DEFAULT 'x' || 'y' NOT NULL, b numeric(4,1))
 		WITH (partitions = 3)`, "CREATE TABLE")
-	n.want(`INSERT INTO t VALUES (1, 'a', 1.25), ('2', DEFAULT, NULL), (1, 'b', '3')`, "INSERT 0 3; 1 row…")
+	n.want(`INSERT INTO t VALUES (1, 'a', 1.25), ('2', DEFAULT, NULL)`, "INSERT 0 2")
+	n.want(`UPDATE t SET a = 'b', b = '3' WHERE id = 1`, "UPDATE 1")
 	n.want(`INSERT INTO t (b, id) SELECT 1.25, id + 2 FROM t`, "INSERT 0 2")
 	n.want(`INSERT INTO t VALUES (5), (NULL)`, "23502")
 	n.want(`INSERT INTO t VALUES (5, repeat('a', 250))`, "54000")
@@ -62,22 +63,6 @@ func TestColumnsFindMembersAsTheyAreSpelled(t *testing.T) {
 	n.produce("t", nil, `{"id":2,"couponCode":"x","sentAt":2}`)
 	n.want(`TABLE v`, "3|x")
 	n.want(`SELECT max(couponCode), max(Other) FROM t`, "x|5")
-}
-
-func TestRowsThatReplaceEachOtherGetANotice(t *testing.T) {
-	t.Parallel()
-	n := start(t, Limits{})
-	n.want(`CREATE TABLE t (id int PRIMARY KEY, n int) WITH (partitions = 3); INSERT INTO t VALUES (1, 1), (2, 2)`, "INSERT 0 2")
-	n.want(`INSERT INTO t VALUES (1, 0), (3, 0)`, "INSERT 0 2")
-	n.want(`INSERT INTO t VALUES (4, 1), (5, 1), (4, 2), (4, 3)`,
-		`INSERT 0 4; 2 rows were replaced by later rows of the statement with the same key, such as 4; check the PRIMARY KEY of "t"`)
-	n.want("COPY t FROM STDIN CSV;\n5,1\n5,2", `COPY 2; 1 row was replaced by later rows of the statement with the same key, such as 5…`)
-	n.want(`UPDATE t SET id = id + 1`, "UPDATE 5")
-	n.want(`UPDATE t SET id = id + 2 WHERE id < 5`, `UPDATE 3; 2 rows were replaced by updated rows that got the same key, such as 5`)
-	n.overtaken(`INSERT INTO t VALUES (9, 9)`).want(`UPDATE t SET id = 9 WHERE id = 4`, "UPDATE 1; 1 row was replaced…")
-	n.overtaken(`DELETE FROM t WHERE id = 9`).want(`INSERT INTO t VALUES (7, 1), (8, 1), (7, 2)`, "INSERT 0 3; 1 row was replaced…")
-	n.want(`SELECT * FROM t ORDER BY id`, "5|2; 6|0; 7|2; 8|1")
-	n.want(`CREATE TABLE s (n int); INSERT INTO s VALUES (1), (1)`, "INSERT 0 2")
 }
 
 func TestInsertGeneratesRecordKeys(t *testing.T) {

@@ -3,13 +3,12 @@ package statements
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"leat/codecs"
 	"leat/codecs/exact"
+	"leat/queries/results/snapshot"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
-	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
@@ -35,8 +34,7 @@ type proposal struct {
 
 // checkConflictKey returns an error if ON CONFLICT names anything but the key of the table.
 func (w *writer) checkConflictKey(c *sql.OnConflict) error {
-	table := w.table.Name[strings.IndexByte(w.table.Name, '.')+1:]
-	if c.Constraint != "" && (w.table.Key == nil || c.Constraint != pgcatalog.KeyName(table, w.table.KeyName)) {
+	if c.Constraint != "" && (w.table.Key == nil || c.Constraint != constraintName(w.table)) {
 		return sqlstate.At(sqlstate.Errorf(sqlstate.UndefinedObject, "constraint %q for table %q does not exist",
 			c.Constraint, w.table.Name).WithHint("Name the columns of the PRIMARY KEY, as in ON CONFLICT (id)."), c.At)
 	}
@@ -67,10 +65,37 @@ func (w *writer) newUpsert(ctx context.Context, c *sql.OnConflict) (u *upsert, u
 	if err := w.checkConflictKey(c); err != nil || c.Columns == nil {
 		return u, update, err
 	}
-	if u.set, err = w.assign(ctx, c.Columns); err == nil {
+	if u.set, err = w.assign(ctx, c.Columns); err == nil && !u.replaces() {
 		update, err = u.bindUpdate(ctx, nil)
 	}
 	return u, update, err
+}
+
+// replaces reports whether DO UPDATE makes the proposed row of any existing one, so that no row has to be looked up.
+func (u *upsert) replaces() bool {
+	for i, c := range u.table.Columns {
+		if !slices.Contains(u.set.columns, i) && !slices.Contains(u.table.Key, c.Name) {
+			return false
+		}
+	}
+	return u.clause.CopiesExcluded()
+}
+
+// replace executes an upsert for which replaces is true.
+func (u *upsert) replace(ctx context.Context, a assignment, rows bound) error {
+	err := u.read(ctx, rows, func(values []codecs.Value) error {
+		_, err := u.put(a.set(values))
+		return err
+	})
+	if count, example := u.records.Repeated(); err == nil && count > 0 {
+		return errAffectedTwice(string(example.Key))
+	}
+	return err
+}
+
+func errAffectedTwice(key string) error {
+	return sqlstate.Errorf(sqlstate.CardinalityViolation, "ON CONFLICT DO UPDATE command cannot affect row a second time").
+		WithHint("Several rows of the statement have the key %s. Keep one, as with DISTINCT ON.", shownKey(key))
 }
 
 // bindUpdate binds DO UPDATE. Unless conflicts is nil, the plan has these rows of sql.ConflictTable as constants.
@@ -93,6 +118,9 @@ func (w *writer) insertOrUpdate(ctx context.Context, c *sql.OnConflict, a assign
 	if err != nil {
 		return err
 	}
+	if u.replaces() {
+		return u.replace(ctx, a, rows)
+	}
 	if err := w.read(ctx, rows, func(values []codecs.Value) error { return u.propose(a.set(values)) }); err != nil {
 		return err
 	}
@@ -101,10 +129,38 @@ func (w *writer) insertOrUpdate(ctx context.Context, c *sql.OnConflict, a assign
 	} else {
 		err = u.computeUpdates(ctx, update)
 	}
+	if err == nil {
+		err = u.checkPresent(ctx)
+	}
+	if err == nil {
+		err = u.apply()
+	}
 	if err != nil {
 		return err
 	}
-	return u.apply()
+	return w.keepUndeclared(ctx)
+}
+
+// checkPresent returns an error if a conflicting row is newer than the moment of the transaction. As in Postgres, that
+// applies even if the statement leaves the row alone.
+func (u *upsert) checkPresent(ctx context.Context) error {
+	if u.keptMoment() == nil || len(u.present) == 0 {
+		return nil
+	}
+	pending := u.pendingIn(u.topic.Name)
+	rows, err := u.queries.Snapshots.FindRows(ctx, snapshot.Table{Definition: u.declared}, func(yield func([]byte) bool) {
+		for key := range u.present {
+			if _, own := pending.Row([]byte(key)); !own && !yield([]byte(key)) {
+				return
+			}
+		}
+	})
+	for _, row := range rows {
+		if !isBefore(row, u.basis) {
+			return errConcurrent("update", row.Key, u.declared)
+		}
+	}
+	return err
 }
 
 // propose adds a row. As in Postgres, it has to satisfy NOT NULL even if it is not going to be inserted.
@@ -234,20 +290,24 @@ func (u *upsert) apply() error {
 	written := map[string]bool{}
 	for _, p := range u.proposals {
 		row := p.row
-		if _, exists := u.present[p.key]; exists || written[p.key] {
+		_, exists := u.present[p.key]
+		if exists || written[p.key] {
 			row = p.updated
 		}
 		if written[p.key] && u.clause.Columns != nil {
-			return sqlstate.Errorf(sqlstate.CardinalityViolation,
-				"ON CONFLICT DO UPDATE command cannot affect row a second time").
-				WithHint("Several rows of the statement have the key %s. Keep one, as with DISTINCT ON.", shownKey(p.key))
+			return errAffectedTwice(p.key)
 		}
 		if row == nil {
 			continue
 		}
 		key, err := u.put(row)
+		if exists {
+			u.seen[p.key] = true
+		} else if u.seen[p.key] { // an earlier row has moved away from the key, and takes its undeclared fields along
+			u.oldKeys[p.key] = noOldKey
+		}
 		if err == nil && string(key) != p.key {
-			err = u.move(p.key, string(key), written)
+			err = u.rekey(row, p.key, string(key), written)
 		}
 		if err != nil {
 			return err
@@ -257,12 +317,15 @@ func (u *upsert) apply() error {
 	return nil
 }
 
-// move deletes the old key of a row to which DO UPDATE has given another one.
-func (u *upsert) move(from, to string, written map[string]bool) error {
+// noOldKey is in writer.oldKeys for a new row. No record has this key, because it is not valid text.
+const noOldKey = "\xff"
+
+// rekey deletes the old key of a row to which DO UPDATE has given another one.
+func (u *upsert) rekey(row []codecs.Value, from, to string, written map[string]bool) error {
 	if _, exists := u.present[to]; exists || written[to] {
-		return sqlstate.Errorf(sqlstate.UniqueViolation, "DO UPDATE gives a row the key %s, which another row has",
-			shownKey(to))
+		_, record, _ := u.record(row) // put has just encoded it
+		return errDuplicateKey(u.declared, record)
 	}
 	delete(u.present, from)
-	return u.remove([]byte(from))
+	return u.move(from, to)
 }

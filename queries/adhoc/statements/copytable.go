@@ -39,7 +39,7 @@ func (e *execution) copyOnce(ctx context.Context, c *sql.CreateTableAs) (tag str
 	if err := cmp.Or(err, e.administer(d.Name, "")); err != nil {
 		return "", err
 	}
-	e.writes = true // so it waits for sources, even in a transaction that has its moment
+	e.writes = true
 	// The SELECT is bound only once and first, because the new table may hide one that it reads.
 	q, err := e.bindAnswer(ctx, c.Select)
 	if err == nil {

@@ -53,22 +53,22 @@ func (e *execution) drop(ctx context.Context, c *sql.Drop) error {
 			return sqlstate.At(err, offsets[i])
 		}
 	}
-	if d.named != nil {
-		defer e.leaveMoment()
-	}
 	return d.dropOrdered(ctx)
 }
 
 // dropOrdered drops the objects that add has checked.
 func (d *dropping) dropOrdered(ctx context.Context) error {
+	if err := d.checkDrop(ctx, d.ordered, d.declared); err != nil {
+		return err
+	}
 	for _, o := range d.ordered {
-		d.Transaction.noteDropped(o.name)
 		remove := d.queries.SQL.Undeclare
 		if o.kind == sql.KindMaterializedView {
 			remove = d.queries.Changes.Delete
 		}
 		err := remove(ctx, o.name)
 		d.audit("drop", o, err)
+		d.noteDropped(o.name)
 		switch {
 		case isGone(err):
 		case err != nil:

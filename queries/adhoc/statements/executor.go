@@ -16,7 +16,6 @@ import (
 	"leat/queries/manage/change"
 	"leat/queries/node/workload"
 	"leat/queries/plan/sample"
-	"leat/queries/results/snapshot"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/scalar"
@@ -94,7 +93,7 @@ type Request struct {
 	Settings *settings.Values // of the session; nil if there is none
 	// ListCursors returns the cursors of the session, and must be safe for concurrent use. It is nil without a session.
 	ListCursors func() []pgcatalog.Cursor
-	// Transaction is nil unless the statements are part of a transaction that keeps its moment.
+	// Transaction gets the writes of the statements. If it is nil, each statement commits its own.
 	Transaction *Transaction
 	// CopyColumns are the columns that were announced to the client for CopyData; nil if none were.
 	CopyColumns []Column
@@ -120,23 +119,23 @@ type execution struct {
 	queries *manage.Manager
 	to      Receiver
 	// definer is the request's original guard. Guard is definer.Reading(), except while a definition is being changed.
-	definer    Guard
-	converged  *change.Redefined // gets the result of Converge; nil for any other call
-	target     *sql.Object       // the table that the current statement changes, if any
-	task       *workload.Task
-	trees      *workload.Account  // see holdTrees; nil until then
-	systemRows *workload.Account  // for the rows of system; nil until there are any
-	scanned    bool               // a plan has run since it was last reset
-	now        time.Time          // at which the current statement began
-	described  []sqltype.Type     // sql.Options.Describe
-	statement  string             // the text of the current one
-	system     *pgcatalog.Catalog // of the current statement; nil until it is bound
-	writes     bool               // the current statement changes rows
-	readsAt    *snapshot.Kept     // see writer.readAt
-	current    []uint64           // the IDs of the topics whose sources the current statement has waited for
-	sought     []string           // the unknown tables that it has waited for
-	analysis   *analysis          // nil unless it is EXPLAIN ANALYZE
-	keeping    bool               // it is being bound for a keptPlan
+	definer     Guard
+	converged   *change.Redefined // gets the result of Converge; nil for any other call
+	target      *sql.Object       // the table that the current statement changes, if any
+	task        *workload.Task
+	trees       *workload.Account  // see holdTrees; nil until then
+	systemRows  *workload.Account  // for the rows of system; nil until there are any
+	scanned     bool               // a plan has run since it was last reset
+	now         time.Time          // at which the current statement began
+	described   []sqltype.Type     // sql.Options.Describe
+	statement   string             // the text of the current one
+	system      *pgcatalog.Catalog // of the current statement; nil until it is bound
+	writes      bool               // the current statement changes rows
+	readsNewest bool               // it does not read at the moment of its transaction
+	current     []uint64           // the IDs of the topics whose sources the current statement has waited for
+	sought      []string           // the unknown tables that it has waited for
+	analysis    *analysis          // nil unless it is EXPLAIN ANALYZE
+	keeping     bool               // it is being bound for a keptPlan
 }
 
 // Execute executes the statements of r in order, and stops at the first that fails. The earlier ones are not rolled
@@ -189,7 +188,7 @@ func (x *Executor) do(
 func (e *execution) beginStatement(ctx context.Context, text string) error {
 	err := cmp.Or(ctx.Err(), e.queries.Snapshots.AwaitCatalogue(ctx))
 	e.now, e.statement, e.system, e.writes, e.target = e.config.Clock(), text, nil, false, nil
-	e.current, e.sought = nil, nil
+	e.current, e.sought, e.readsNewest = nil, nil, false
 	e.systemRows.Release()
 	sample.Release(ctx)
 	return err

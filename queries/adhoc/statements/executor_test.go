@@ -34,6 +34,7 @@ func (clock) After(d time.Duration) <-chan time.Time { return time.After(d) }
 type watchedBus struct {
 	*fakebus.Bus
 	before     atomic.Pointer[func(topic string)]
+	first      atomic.Pointer[atomic.Bool] // is set by a scan from the first record
 	commitTime atomic.Int64
 	cutOff     atomic.Bool // barriers wait for ever
 }
@@ -54,6 +55,9 @@ func (b *watchedBus) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, er
 func (b *watchedBus) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 	if before := b.before.Load(); before != nil && maxBytes > 1 {
 		(*before)(topic)
+	}
+	if first := b.first.Load(); first != nil && from == 0 && maxBytes > 1 {
+		first.Store(true)
 	}
 	return b.Bus.Read(topic, p, from, maxBytes, buf)
 }

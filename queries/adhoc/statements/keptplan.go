@@ -72,7 +72,7 @@ func (e *execution) keepPlan(ctx context.Context, s *sql.Select) *keptPlan {
 // answerByKeptPlan returns no tag and no error if the statement has to be executed in the usual way.
 func (e *execution) answerByKeptPlan(ctx context.Context, p *Prepared) (tag string, _ error) {
 	s, ok := p.Command.(*sql.Select)
-	if !ok || e.Transaction != nil || e.AwaitSources { // the wait for sources is part of binding
+	if !ok || e.Transaction.changesReads() || e.AwaitSources { // the wait for sources is part of binding
 		return "", nil
 	}
 	// Most statements run once or cannot be kept, so it is tried at the second run, the fourth, the eighth and so on.

@@ -3,8 +3,6 @@ package statements
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -35,19 +33,20 @@ func (w *writer) addKey(to *keySet, row []codecs.Value) (key string, _ error) {
 }
 
 // eachPresent calls take for each row of the table that has a key of a set. The row is valid during the call. It has
-// the values of some columns, which include those of the key.
+// the values of some columns, which include those of the key. Conflicts are with the newest rows, so it reads these
+// even in a transaction with a moment.
 func (w *writer) eachPresent(
 	ctx context.Context, of keySet, columns []string, take func(key string, row []codecs.Value) error,
 ) error {
-	return w.eachPresentAt(ctx, nil, of, columns, take)
-}
-
-// eachPresentAt is like eachPresent, but reads at a moment of the transaction unless kept is nil.
-func (w *writer) eachPresentAt(
-	ctx context.Context, kept *snapshot.Kept, of keySet, columns []string, take func(string, []codecs.Value) error,
-) error {
 	if len(of.keys) == 0 {
 		return nil
+	}
+	if w.keptMoment() != nil {
+		if err := w.noteKeptBasis(ctx); err != nil {
+			return err
+		}
+		w.readsNewest = true
+		defer func() { w.readsNewest = false }()
 	}
 	q, err := w.bind(ctx, sql.TableRows(w.name, columns), nil)
 	if err != nil {
@@ -69,9 +68,6 @@ func (w *writer) eachPresentAt(
 		}
 		return nil
 	}
-	if kept != nil {
-		return w.readAt(ctx, kept, q, filter)
-	}
 	return w.read(ctx, q, filter)
 }
 
@@ -91,28 +87,12 @@ func (w *writer) warnOfAmbiguousKey() {
 	}
 }
 
-// noteRepeatedKeys is for a statement that only adds rows. It notes those that replace each other.
+// noteRepeatedKeys is for a COPY that may replace rows. It notes those of its own that replace each other.
 func (w *writer) noteRepeatedKeys() {
-	if count, key := w.records.Repeated(); count > 0 {
+	if count, example := w.records.Repeated(); count > 0 {
 		w.replaced = fmt.Sprintf("%s by later rows of the statement with the same key, such as %s; "+
-			"check the PRIMARY KEY of %q", rowsReplaced(count), shownKey(string(key)), w.table.Name)
+			"check the PRIMARY KEY of %q", rowsReplaced(count), shownKey(string(example.Key)), w.table.Name)
 	}
-}
-
-// noteReplacedRows notes the rows that an UPDATE does not change, but whose keys it gives to others.
-func (w *writer) noteReplacedRows(ctx context.Context, given keySet) error {
-	maps.DeleteFunc(given.keys, func(key string, _ bool) bool { return w.seen[key] })
-	var replaced []string
-	err := w.eachPresent(ctx, given, w.table.Key, func(key string, _ []codecs.Value) error {
-		replaced = append(replaced, key)
-		return nil
-	})
-	if replaced != nil {
-		w.warns = true
-		w.replaced = fmt.Sprintf("%s by updated rows that got the same key, such as %s",
-			rowsReplaced(len(replaced)), shownKey(slices.Min(replaced)))
-	}
-	return err
 }
 
 func rowsReplaced(count int) string {

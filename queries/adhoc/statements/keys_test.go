@@ -58,7 +58,7 @@ func (n *node) checkKeys(of, key string, groups []string) {
 				k, id, key), "INSERT 0 1")
 		}
 		n.want(fmt.Sprintf(`SELECT n FROM t WHERE id = %d`, id), fmt.Sprint(len(notations)))
-		n.want(fmt.Sprintf(`INSERT INTO t (k, id) VALUES ('%s', %d)`, notations[len(notations)-1], id), "INSERT 0 1")
+		n.want(fmt.Sprintf(`INSERT INTO t (k, id) VALUES ('%s', %d)`, notations[len(notations)-1], id), "23505")
 		sum += id
 	}
 	for id := range len(groups) - 1 {
@@ -99,7 +99,8 @@ func TestTopicsKeepTheirRecordKeys(t *testing.T) {
 	n.want(`INSERT INTO old VALUES ('"1"')`, "INSERT 0 1"+warning)
 	n.want(`ALTER TABLE old ADD n int; INSERT INTO old VALUES ('2'), ('"a"')`, `INSERT 0 2; the key "2" may be…`)
 	n.want(`INSERT INTO padded VALUES ('b') ON CONFLICT DO NOTHING`, `INSERT 0 1; the key "b" may be…`)
-	n.want(`INSERT INTO old VALUES ('1')`, "INSERT 0 1"+warning)
+	n.want(`INSERT INTO old VALUES ('1')`, "23505")
+	n.want(`INSERT INTO old VALUES ('1') ON CONFLICT (k) DO UPDATE SET n = excluded.n`, "INSERT 0 1"+warning)
 	n.want(`DELETE FROM old WHERE k = '1'; INSERT INTO old VALUES ('"1"')`, "INSERT 0 1"+warning)
 	n.want(`DELETE FROM old WHERE k = '"1"'`, "DELETE 1"+warning)
 	n.want(`CREATE TABLE fresh (k jsonb PRIMARY KEY); ALTER TABLE fresh ADD n int; INSERT INTO fresh VALUES ('1'), ('"1"');

@@ -100,7 +100,7 @@ func TestOneMomentUnderLoad(t *testing.T) {
 
 func TestTransactionKeepsItsMoment(t *testing.T) {
 	t.Parallel()
-	n, txn := start(t, Limits{}), new(Transaction)
+	n, txn := start(t, Limits{}), &Transaction{Repeatable: true}
 	inside := func(script, want string) {
 		t.Helper()
 		n.wantOf(Request{SQL: script, Transaction: txn}, want)
@@ -126,13 +126,13 @@ func TestTransactionKeepsItsMoment(t *testing.T) {
 	inside(`TABLE later`, "40001")
 
 	inside(`UPDATE ledger SET moves = moves + 10 WHERE id = 1`, "40001")
-	inside(`UPDATE ledger SET moves = moves + 10 WHERE id = 2`, "UPDATE 1; the write is stored at once…")
-	inside(`SELECT moves FROM total`, "14")
+	inside(`UPDATE ledger SET moves = moves + 10 WHERE id = 2`, "UPDATE 1")
+	inside(`SELECT sum(moves), (SELECT moves FROM total) FROM ledger`, "12|2; materialized views show the writes…")
 	if err := n.bus.Trim("entries", 0, 3); err != nil {
 		t.Fatal(err)
 	}
 	inside(`SELECT count(*) FROM entries`, "40001")
-	inside(`SELECT count(*) FROM large`, "4")
+	inside(`SELECT count(*) FROM large`, "2;…")
 	for _, topic := range n.bus.TopicNames() {
 		if doc, _ := n.bus.Doc(fakebus.DataShard, "checkpoint/"+strings.TrimPrefix(topic, "$results/")); strings.Contains(string(doc.Value), `"query":"large"`) {
 			_ = n.bus.Trim(topic, 0, 1) // the statement shows whether it has worked
@@ -145,9 +145,9 @@ func TestTransactionKeepsItsMoment(t *testing.T) {
 	}
 }
 
-func TestWhatBeginsAndEndsAMoment(t *testing.T) {
+func TestWhatBeginsAMoment(t *testing.T) {
 	t.Parallel()
-	n, txn := start(t, Limits{}), new(Transaction)
+	n, txn := start(t, Limits{}), &Transaction{Repeatable: true}
 	defer txn.End()
 	inside := func(script, want string) {
 		t.Helper()
@@ -163,20 +163,20 @@ func TestWhatBeginsAndEndsAMoment(t *testing.T) {
 	inside(`UPDATE r SET v = 0 WHERE id = 2`, "UPDATE 0")
 	inside(`INSERT INTO r VALUES (1, 0) ON CONFLICT DO NOTHING`, "40001")
 	inside(`SELECT v FROM r`, "1")
-	inside(`INSERT INTO r VALUES (2, 10)`, "INSERT 0 1; the write is stored at once…")
-	inside(`SELECT sum(v) FROM r`, "12")
+	inside(`INSERT INTO r VALUES (2, 10)`, "INSERT 0 1")
+	inside(`SELECT sum(v) FROM r`, "11")
 	n.want(`DROP TABLE r; CREATE TABLE r (id int PRIMARY KEY, v int); INSERT INTO r VALUES (1, 0)`, "INSERT 0 1")
 	inside(`SELECT v FROM r`, "40001")
 	txn.End()
 	inside(`SELECT v FROM r`, "0")
-	inside(`DROP TABLE r; CREATE TABLE r (v int); SELECT v FROM r`, "SELECT 0…")
+	inside(`DROP TABLE r; CREATE TABLE r (v int); SELECT v FROM r`, "SELECT 0")
 }
 
 // TestPausedViewStopsOnlyItsReaders also checks what statements and the status say meanwhile.
 func TestPausedViewStopsOnlyItsReaders(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n, txn := start(t, Limits{}), new(Transaction)
+		n, txn := start(t, Limits{}), &Transaction{Repeatable: true}
 		n.want(books, "0|0")
 		if err := n.manager.Changes.Pause(t.Context(), "third"); err != nil {
 			t.Fatal(err)
@@ -244,7 +244,7 @@ func TestViewsThatAreOutOfStepGetAWarning(t *testing.T) {
 	n.want(`SELECT n, (SELECT count(*) FROM t) FROM doubled`, "2|1; "+warning)
 	n.want(`CREATE MATERIALIZED VIEW v AS SELECT n, (SELECT count(*) FROM t) FROM doubled`,
 		"CREATE MATERIALIZED VIEW; "+warning)
-	txn := new(Transaction)
+	txn := &Transaction{Repeatable: true}
 	defer txn.End()
 	n.wantOf(Request{SQL: `SELECT count(*) FROM t; TABLE doubled`, Transaction: txn}, "2; "+warning)
 	n.want(`SELECT future.n, doubled.n, (SELECT count(*) FROM u) FROM future, doubled`, "1|2|0")
@@ -270,7 +270,7 @@ func TestViewsGetMomentsAfterAnUpgrade(t *testing.T) {
 	n := newNode(t, b, Limits{})
 	n.run()
 	n.want(move(1)+"; TABLE audit", "4|0")
-	txn := new(Transaction)
+	txn := &Transaction{Repeatable: true}
 	defer txn.End()
 	n.wantOf(Request{SQL: `SELECT 1`, Transaction: txn}, "1")
 	n.want(move(2)+"; TABLE audit", "6|0")

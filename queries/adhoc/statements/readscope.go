@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"leat/internal/readscope"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 )
 
@@ -21,11 +22,12 @@ func (e *execution) withReadScope(ctx context.Context, p *Prepared) context.Cont
 	switch c := p.Command.(type) {
 	case *sql.Update, *sql.Delete, *sql.Explain:
 	case *sql.Insert:
-		if c.Conflict == nil && c.HasValues() {
+		// Most tables with a key have a compacted topic. An INSERT into such a table looks its keys up.
+		if at, _ := e.config.Log.Partition(sqltable.NameOf(c.Name), 0); !at.Compacted && c.Conflict == nil && c.HasValues() {
 			expected = readscope.None
 		}
 	case *sql.Select:
-		if known := readscope.Shards(p.shards.Load()); known != readscope.None && e.Transaction == nil {
+		if known := readscope.Shards(p.shards.Load()); known != readscope.None && !e.Transaction.changesReads() {
 			expected = known
 		}
 	default:

@@ -62,7 +62,7 @@ func TestRowsOfCSV(t *testing.T) {
 		n.produce("t", []byte("4"), record)
 		n.wantNamed(Request{SQL: `TABLE t`}, reason)
 	}
-	n.want(`INSERT INTO t (id) VALUES (4); SELECT count(more), count(*) FROM t`, "1|3")
+	n.want("COPY t (id) FROM STDIN (ON_CONFLICT replace);\n4\n\\.\n"+`SELECT count(more), count(*) FROM t`, "1|3")
 	n.want(`CREATE TABLE tabs (a int, b text) WITH (format = 'csv', delimiter = '\t'); INSERT INTO tabs VALUES (1, 'x');
 		TABLE tabs`, "1|x")
 }

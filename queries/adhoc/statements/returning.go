@@ -30,7 +30,7 @@ type returning struct {
 func (e *execution) writeReturning(
 	ctx context.Context, verb string, name sql.Object, clause *sql.Select, collect func(*writer) error,
 ) (tag string, _ error) {
-	if clause != nil && e.Transaction != nil && !e.Transaction.first.IsChosen() {
+	if clause != nil && e.Transaction != nil {
 		if err := e.chooseMoment(ctx); err != nil {
 			return "", err
 		}
@@ -167,7 +167,8 @@ func (w *writer) offerReturned(to Receiver) error {
 	return buffer.reserve()
 }
 
-// sendReturned follows the commit, so its error must not suggest that nothing was written.
+// sendReturned follows the commit unless there is a transaction. Its error must then not suggest that nothing was
+// written.
 func (w *writer) sendReturned() error {
 	rows := w.returning.rows
 	if len(rows) == 0 {
@@ -178,8 +179,8 @@ func (w *writer) sendReturned() error {
 	for i := 0; i < len(rows) && err == nil; i++ {
 		err = w.to.Row(rows[i])
 	}
-	if err != nil {
+	if err != nil && w.Transaction == nil {
 		return fault.New(fault.Timeout, codeUnknownOutcome, "the rows have been stored, but cannot be returned: %v", err)
 	}
-	return nil
+	return err
 }

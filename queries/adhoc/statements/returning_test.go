@@ -32,7 +32,7 @@ func TestReturningEqualsSelect(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, write := range []string{`INSERT INTO t# VALUES (1)`, `UPDATE t# SET k = 2`, `DELETE FROM t#`} {
+		for _, write := range []string{`DELETE FROM t#; INSERT INTO t# VALUES (1)`, `UPDATE t# SET k = 2`, `DELETE FROM t#`} {
 			n.want(sql(write+` RETURNING v, v::text`), want)
 		}
 	}

@@ -31,6 +31,9 @@ func (q bound) tables() []snapshot.Table {
 		if q.changed.has(tables[i]) {
 			tables[i].Ends = q.changed.ends
 		}
+		if q.pending != nil {
+			tables[i].Pending = q.pending(tables[i].Topic)
+		}
 		tables[i].Keys = q.keys
 	}
 	return tables

@@ -107,7 +107,8 @@ func (h *history) change() {
 	h.append(150, true)
 	for range 10 {
 		id := r.IntN(200)
-		h.want(fmt.Sprintf(`INSERT INTO stock SELECT i, %d FROM generate_series(%d, %d) i; DELETE FROM stock WHERE id %% 23 = %d`,
+		h.want(fmt.Sprintf(`INSERT INTO stock SELECT i, %d FROM generate_series(%d, %d) i
+			ON CONFLICT (id) DO UPDATE SET v = excluded.v; DELETE FROM stock WHERE id %% 23 = %d`,
 			r.IntN(5), id, id+r.IntN(30), r.IntN(23)), "DELETE…")
 	}
 	h.want(`SELECT 1 FROM final, early, visits LIMIT 1`, "…") // the views have read what may be deleted now

@@ -30,10 +30,14 @@ type bound struct {
 	keys    [][]byte         // see snapshot.Table.Keys; only for a SELECT of one table
 	moment  *snapshot.Moment // nil until its tables have been awaited
 	buffer  Buffer           // see output.buffer
+	// pending returns snapshot.Table.Pending for a topic. It is nil if only committed rows are read.
+	pending func(topic string) *snapshot.Pending
+	// onMoment, unless it is nil, is called when the moment has been fixed.
+	onMoment func(context.Context, *snapshot.Moment) error
 }
 
 // changedTopic is the topic to which a statement writes. The statement has already waited for it when its SELECT runs.
-// It is zero for a SELECT that is not part of a write.
+// It is zero for a SELECT that is not part of a write, and in a transaction.
 type changedTopic struct {
 	name string
 	ends map[int32]log.Offset // see snapshot.Table.Ends
@@ -70,7 +74,11 @@ func (e *execution) bindNow(ctx context.Context, s *sql.Select, o sql.Options) (
 	if err == nil {
 		q.Warnings = append(q.Warnings, catalog.Warnings()...)
 	}
-	return bound{Query: q, catalog: catalog}, catalog.Advise(err)
+	b := bound{Query: q, catalog: catalog}
+	if e.Transaction.HasWrites() {
+		b.pending = e.pendingIn
+	}
+	return b, catalog.Advise(err)
 }
 
 // bindAnswer binds a SELECT whose rows are sent to the client.
@@ -165,6 +173,7 @@ func (e *execution) await(
 	if err := e.awaitMomentSources(ctx, tables); err != nil {
 		return snapshot.Moment{}, err
 	}
+	e.Transaction.noteRead(tables)
 	patience := snapshot.Patience{Most: e.patience(), Writes: e.writes, Populated: true, Past: e.keptMoment().IsChosen()}
 	return e.queries.Snapshots.Await(ctx, tables, patience, notices)
 }
@@ -176,10 +185,19 @@ func (e *execution) patience() time.Duration { return min(e.config.Limits.Wait, 
 // returned a row.
 const maxAttempts = 3
 
+// firstNotices returns the notices that are known before q reads its tables.
+func (q bound) firstNotices(tables []snapshot.Table) snapshot.Notices {
+	notices := slices.Clone(q.Warnings)
+	if q.pending != nil && slices.ContainsFunc(tables, func(t snapshot.Table) bool { return t.Kind == sqltable.Query }) {
+		return append(notices, "materialized views show the writes of this transaction only after its commit")
+	}
+	return notices
+}
+
 // rows runs q, and calls take with the SQL values of each row, in the order of the result.
 func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value) error) (count int64, err error) {
-	notices := snapshot.Notices(slices.Clone(q.Warnings))
 	tables := q.tables()
+	notices := q.firstNotices(tables)
 	for _, t := range tables {
 		if t.Kind == sqltable.Namespace {
 			err = cmp.Or(err, e.Guard.Check(ReadKeys, t.Name))
@@ -198,7 +216,10 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 	}
 	defer moment.Close()
 	q.moment = &moment
-	if err := moment.Fix(ctx, e.keptMoment()); err != nil {
+	if err = moment.Fix(ctx, e.momentFor(tables)); err == nil && q.onMoment != nil {
+		err = q.onMoment(ctx, &moment)
+	}
+	if err != nil {
 		return 0, err
 	}
 	e.analysis.waitedSince(began)

@@ -149,12 +149,13 @@ func TestSelectWaitsForAllEpochsOfAWindow(t *testing.T) {
 func TestCompactionDuringASelectLosesNoRow(t *testing.T) {
 	t.Parallel()
 	n := start(t, Limits{})
-	n.want(`CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t VALUES (1), (2); INSERT INTO t VALUES (2)`, "INSERT 0 1")
+	const again = ` ON CONFLICT (k) DO UPDATE SET k = excluded.k`
+	n.want(`CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t VALUES (1), (2); INSERT INTO t VALUES (2)`+again, "INSERT 0 1")
 	if err := n.bus.Compact("t"); err != nil {
 		t.Fatal(err)
 	}
 	replace := sync.OnceFunc(func() {
-		n.want(`INSERT INTO t VALUES (1)`, "INSERT 0 1")
+		n.want(`INSERT INTO t VALUES (1)`+again, "INSERT 0 1")
 		if n.bus.Compact("t") != nil {
 			t.Error("the topic has not been compacted")
 		}
@@ -206,9 +207,9 @@ func TestLateVersionInAsOf(t *testing.T) {
 			WITH (event_time = 'at', max_out_of_orderness = '1d');
 		CREATE TABLE o (k int, at timestamptz) WITH (event_time = 'at');
 		INSERT INTO p VALUES (1, '1960-01-01', 1);
-		INSERT INTO p VALUES (1, '1960-01-05', 20);
-		INSERT INTO p VALUES (1, '1960-01-02', 300);
-		INSERT INTO p VALUES (1, '1959-01-01', 4000);
+		UPDATE p SET at = '1960-01-05', price = 20;
+		UPDATE p SET at = '1960-01-02', price = 300;
+		UPDATE p SET at = '1959-01-01', price = 4000;
 		INSERT INTO o VALUES (1, '1960-01-03'), (1, '1960-01-04'), (1, '1960-01-06');
 		SELECT sum(price) FROM o JOIN as_of(p, o.at) ON o.k = p.k`, `321; topic "p": rows of the table came late…`)
 }
@@ -219,7 +220,8 @@ func TestAsOfNeedsAllVersionsInAnyOrder(t *testing.T) {
 	const join = `SELECT sum(price) FROM o JOIN as_of(p, o.at) USING (k)`
 	n.want(`CREATE TABLE p (k int PRIMARY KEY, at timestamptz, price int) WITH (event_time = 'at');
 		CREATE TABLE o (k int, at timestamptz) WITH (event_time = 'at');
-		INSERT INTO p VALUES (1, '2020-01-01', 1), (1, '2020-03-01', 20), (2, '2020-01-01', 300);
+		INSERT INTO p VALUES (1, '2020-01-01', 1), (2, '2020-01-01', 300);
+		UPDATE p SET at = '2020-03-01', price = 20 WHERE k = 1;
 		INSERT INTO o VALUES (1, '2020-04-01'), (1, '2020-02-01'), (2, '2020-02-01'); `+join, "321")
 	if at, err := n.bus.Partition("p", 0); err != nil || at.Compacted {
 		t.Errorf("the topic of the versions: %+v, %v", at, err)

@@ -298,7 +298,7 @@ func (awaitFunc) AwaitTable(context.Context, string) error                   { r
 func TestMomentWaitsForAllSources(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, txn := startShop(t), new(Transaction)
+		s, txn := startShop(t), &Transaction{Repeatable: true}
 		s.fill("v")
 		s.want(`CREATE MATERIALIZED VIEW total AS SELECT sum(v) FROM shop.t; TABLE total`, "30")
 		check := func(await awaitFunc, want string) {
@@ -354,7 +354,7 @@ func TestStatementIsBoundAfterItsWait(t *testing.T) {
 func TestMomentWaitsLongForItsOwnSource(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, txn := startShop(t), new(Transaction)
+		s, txn := startShop(t), &Transaction{Repeatable: true}
 		defer txn.End()
 		s.fill("v")
 		s.config.Sources = awaitFunc(func(ctx context.Context) error {
@@ -370,7 +370,7 @@ func TestMomentWaitsLongForItsOwnSource(t *testing.T) {
 func TestFirstSelectWaitsForABackfill(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, first, later := startShop(t), new(Transaction), new(Transaction)
+		s, first, later := startShop(t), &Transaction{Repeatable: true}, &Transaction{Repeatable: true}
 		defer first.End()
 		defer later.End()
 		s.fill("v")

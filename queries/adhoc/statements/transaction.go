@@ -2,68 +2,143 @@ package statements
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"sync"
 	"sync/atomic"
 
+	"leat/log/bus"
 	"leat/queries/results/snapshot"
+	"leat/queries/spec/sqltable"
+	"leat/queries/sql"
+	"leat/queries/sql/sqlstate"
 )
 
-// Transaction is the moment at which the SELECTs of a REPEATABLE READ transaction see all tables and views. The first
-// of them chooses it. The zero value is ready for use, and belongs to one session.
+// Transaction holds the writes of several statements in memory, until Executor.Commit stores them all at once. Its
+// statements read them on top of the committed rows. It takes no locks: the commit checks that others have not changed
+// its rows, see commit.go. It belongs to one session, which has to call End.
 type Transaction struct {
-	// first is kept until the end, because writes are checked against it. SELECTs use later once a write has followed it.
-	first, later snapshot.Kept
-	usesLater    atomic.Bool
-	missed       atomic.Pointer[missedSources] // nil if there are none
+	// Repeatable makes all statements read at one moment, which the first that reads chooses.
+	Repeatable bool
+	// Memory counts the writes. It may be nil.
+	Memory Budget
 
-	// Cursors run concurrently with the session, but do not use the fields below.
-	wrote   bool
-	written map[rowID]ownRow // since first
-	dropped map[string]bool  // the names of the objects that it has dropped since first
+	moment snapshot.Kept
+	missed atomic.Pointer[missedSources] // nil if there are none
+	read   sync.Map                      // has the names of the tables and views that statements have read
+
+	// A cursor uses the fields below only before its first rows, for which the session waits.
+	tables map[uint64]*tableWrites // by the ID of the topic; each has records
+	steps  []step
 }
 
-// End releases the moments. The next SELECT chooses another one.
-func (t *Transaction) End() {
-	t.releaseAll()
-	t.wrote = false
+// Budget is the memory for the writes of transactions. The error of Take has a SQLSTATE.
+type Budget interface {
+	Take(bytes int64) error
+	Give(bytes int64)
 }
 
-func (t *Transaction) releaseAll() {
-	t.missed.Store(nil)
-	t.first.Release()
-	t.later.Release()
-	t.usesLater.Store(false)
-	t.written, t.dropped = nil, nil
+// tableWrites has the uncommitted records of one topic.
+type tableWrites struct {
+	snapshot.Pending
+	topic        bus.Topic
+	expectations []expectation // at most one for each key
 }
 
-// current returns the moment of the next SELECT.
-func (t *Transaction) current() *snapshot.Kept {
-	if t.usesLater.Load() {
-		return &t.later
+// step is a statement that has written rows. It has what is needed to undo that.
+type step struct {
+	table                 *tableWrites
+	records, expectations int // how many the table had before
+	bytes                 int64
+}
+
+const (
+	// stepBytes is the memory for a step and its expectations' offsets, in a table with few partitions.
+	stepBytes = 128
+	// expectationBytes is the memory for an expectation.
+	expectationBytes = 48
+)
+
+// Savepoint returns the argument for RollBackTo that keeps the writes so far. t may be nil.
+func (t *Transaction) Savepoint() int {
+	if t == nil {
+		return 0
 	}
-	return &t.first
+	return len(t.steps)
 }
 
-// noteDropped says that a name no longer means what it did at the first moment. t may be nil.
-func (t *Transaction) noteDropped(name string) {
-	if t == nil || !t.first.IsChosen() {
+// RollBackTo discards the writes since a savepoint, or all of them for 0. t may be nil.
+func (t *Transaction) RollBackTo(savepoint int) {
+	if t == nil {
 		return
 	}
-	if t.dropped == nil {
-		t.dropped = map[string]bool{}
+	for _, s := range slices.Backward(t.steps[savepoint:]) {
+		s.table.Truncate(s.records)
+		s.table.expectations = slices.Delete(s.table.expectations, s.expectations, len(s.table.expectations))
+		if s.records == 0 {
+			delete(t.tables, s.table.topic.ID)
+		}
+		if t.Memory != nil {
+			t.Memory.Give(s.bytes)
+		}
 	}
-	t.dropped[name] = true
+	t.steps = slices.Delete(t.steps, savepoint, len(t.steps))
 }
 
-// keptMoment returns the moment at which the current statement reads, or nil if it reads the newest rows. A statement
-// that writes does so, except in writer.readAt.
+// End discards the writes that are left, and releases the moment. The next statement chooses another one.
+func (t *Transaction) End() {
+	t.RollBackTo(0)
+	t.missed.Store(nil)
+	t.moment.Release()
+	t.read.Clear()
+}
+
+// HasWrites reports whether a commit would store anything. t may be nil.
+func (t *Transaction) HasWrites() bool { return t != nil && len(t.tables) > 0 }
+
+// HasMoment reports whether a statement has chosen the moment. t may be nil.
+func (t *Transaction) HasMoment() bool { return t != nil && t.moment.IsChosen() }
+
+// changesReads reports whether statements see anything but the newest committed rows. t may be nil.
+func (t *Transaction) changesReads() bool { return t != nil && (t.Repeatable || t.HasWrites()) }
+
+// noteRead is called before a statement reads tables. t may be nil.
+func (t *Transaction) noteRead(tables []snapshot.Table) {
+	for i := 0; t != nil && i < len(tables); i++ {
+		t.read.Store(tables[i].Name, true)
+	}
+}
+
+// pendingIn returns the uncommitted records of the transaction in a topic, or nil if there are none.
+func (e *execution) pendingIn(name string) *snapshot.Pending {
+	if !e.Transaction.HasWrites() {
+		return nil
+	}
+	topic, _ := e.config.Log.Topic(name)
+	if own := e.Transaction.tables[topic.ID]; own != nil {
+		return &own.Pending
+	}
+	return nil
+}
+
+// keptMoment returns the moment at which the current statement reads, or nil if it reads the newest rows.
 func (e *execution) keptMoment() *snapshot.Kept {
-	if e.Transaction == nil || e.writes {
-		return e.readsAt
+	if e.Transaction == nil || !e.Transaction.Repeatable || e.readsNewest {
+		return nil
 	}
-	return e.Transaction.current()
+	return &e.Transaction.moment
 }
 
-// chooseMoment gives the transaction its moment, for a SELECT that needs to read nothing.
+// momentFor is like keptMoment for a read of some tables. A write that reads none needs no moment, so it also works
+// after the moment has expired.
+func (e *execution) momentFor(tables []snapshot.Table) *snapshot.Kept {
+	if e.writes && len(tables) == 0 {
+		return nil
+	}
+	return e.keptMoment()
+}
+
+// chooseMoment gives the transaction its moment, for a statement that needs to read nothing.
 func (e *execution) chooseMoment(ctx context.Context) error {
 	kept := e.keptMoment()
 	if kept == nil || kept.IsChosen() {
@@ -77,17 +152,47 @@ func (e *execution) chooseMoment(ctx context.Context) error {
 	return moment.Fix(ctx, kept)
 }
 
-// leaveMoment is called after a write. The transaction would not see its own rows at its moment, so it takes a new one.
-func (e *execution) leaveMoment() {
+// checkDrop refuses to delete stored rows that the transaction may have copied to another table. The deletion would
+// take effect at once, and the copy only at the commit, so a rollback would lose both.
+func (e *execution) checkDrop(ctx context.Context, objects []object, declared []*sqltable.Definition) error {
+	t := e.Transaction
+	if !t.HasWrites() {
+		return nil
+	}
+	deleted := slices.DeleteFunc(slices.Clone(declared), func(d *sqltable.Definition) bool {
+		return d.MadeTopic == 0 || !slices.Contains(objects, object{sql.KindTable, d.Name})
+	})
+	survives := func(topic uint64) bool {
+		return !slices.ContainsFunc(deleted, func(d *sqltable.Definition) bool { return d.MadeTopic == topic })
+	}
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(t.tables)), survives) {
+		return nil
+	}
+	for _, d := range deleted {
+		if _, read := t.read.Load(d.Name); !read {
+			continue
+		}
+		if stored, err := e.hasRecords(ctx, d.Topic); err != nil {
+			return err
+		} else if stored {
+			return sqlstate.Errorf(sqlstate.ActiveSQLTransaction, "cannot drop table %q, because this transaction has read "+
+				"it and has uncommitted writes to another table", d.Name).
+				WithHint("DROP takes effect at once, so a rollback could lose rows. Drop the table after COMMIT.")
+		}
+	}
+	return nil
+}
+
+// noteDropped follows the drop of an object. It discards the writes to topics that have been deleted with it.
+func (e *execution) noteDropped(name string) {
 	t := e.Transaction
 	if t == nil {
 		return
 	}
-	t.wrote = true
-	if t.current().IsChosen() {
-		t.missed.Store(nil)
-		t.later.Release()
-		t.usesLater.Store(true)
-		e.notify("the write is stored at once; the next SELECT of the transaction sees a later moment")
-	}
+	t.moment.Forget(name)
+	t.read.Delete(name)
+	maps.DeleteFunc(t.tables, func(id uint64, own *tableWrites) bool {
+		topic, _ := e.config.Log.Topic(own.topic.Name)
+		return own.Table.Name == name && topic.ID != id
+	})
 }

@@ -23,6 +23,7 @@ func (e *execution) truncate(ctx context.Context, c *sql.Truncate) (err error) {
 			return sqlstate.At(err, name.At)
 		}
 	}
+	e.readsNewest = true
 	for i, o := range names {
 		if tables[i].Key != nil {
 			_, err = e.write(ctx, "DELETE", o, func(w *writer) error {
@@ -45,6 +46,10 @@ func (e *execution) truncatable(ctx context.Context, name sql.Name) (*sqltable.D
 	switch {
 	case err != nil || table.Key != nil:
 		return table, err
+	case e.Transaction != nil:
+		return nil, sqlstate.Errorf(sqlstate.ActiveSQLTransaction, "TRUNCATE of %q cannot run inside a transaction block, "+
+			"because the table has no primary key", table.Name).
+			WithHint("It deletes records at once, which ROLLBACK could not undo. Send it alone, with autocommit.")
 	case table.Options["filter"] != nil:
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "TRUNCATE would also delete the records that the filter "+
 			"of %q leaves out", table.Name).WithHint(`To delete all records, truncate a table without a filter.`)
@@ -71,7 +76,6 @@ func (e *execution) erase(ctx context.Context, table *sqltable.Definition) error
 		}
 		return err
 	}
-	defer e.leaveMoment()
 	return e.redefine(Limited(ctx, e.definer), sql.KindTable,
 		change.Redefinition{Name: table.Name, Topic: table.Topic, Erase: erase})
 }

@@ -37,8 +37,7 @@ type writer struct {
 	awaited        bool                // the node has the records of the table that were acknowledged before the statement
 	checksKeys     bool                // a key of the table may be ambiguous
 	rebind         bool                // an attempt has failed because a view that it reads has been rebuilt
-	truncates      bool                // the statement is TRUNCATE, which also deletes what its transaction has not seen
-	conflict       error               // see errConflict
+	truncates      bool                // the statement is TRUNCATE, which also deletes what others change meanwhile
 	offered        []Column            // the columns of RETURNING, once they have been sent to the receiver
 	decoder        codecs.Decoder      // decodes columns; nil before the first call of decode
 	cells          codecs.Columns      // the output of decoder
@@ -50,16 +49,17 @@ type writer struct {
 type attempt struct {
 	records *tablewrite.Attempt
 	held    heldRows
-	count   int64           // number of rows affected
-	seen    map[string]bool // the keys of the rows that UPDATE or DELETE has changed
+	count   int64             // number of rows affected
+	seen    map[string]bool   // the keys of the rows that the statement has read and changed
+	oldKeys map[string]string // of the updated rows that have got other keys, by their new ones
+	inserts bool              // the keys that are not in seen must have no rows, see requireNewKeys
+	basis   []log.Offset      // see expectation; nil outside a transaction, and if the table has not been read
 	notices []string
 	// replaced is a notice about rows that replace others. The client gets it only if the records are stored.
 	replaced string
-	warns    bool // replaced is a warning
 	// ambiguous is the record key that the warning about ambiguous keys shows, or nil if there is no warning.
-	ambiguous  []byte
-	returning  returning
-	overwrites overwrites
+	ambiguous []byte
+	returning returning
 }
 
 // write executes a statement that changes the table name. collect is called once for each attempt, and passes the rows
@@ -76,31 +76,27 @@ func (e *execution) write(
 		if err := collect(w); err != nil {
 			return err
 		}
-		if err := w.checkOverwrites(ctx); err != nil {
-			return err
-		}
 		return w.evaluateReturning(ctx)
 	}
 	defer w.held.release()
 	for attempt := 1; attempt == 1 || w.rebind && attempt <= maxAttempts; attempt++ {
 		w.rebind = false
-		err = e.writer.Write(readscope.Without(ctx), w.topic, w)
+		if e.Transaction != nil {
+			err = withoutWrapper(w.writePending(ctx))
+		} else {
+			err = e.writer.Write(readscope.Without(ctx), w.topic, w)
+		}
 	}
-	err = cmp.Or(w.conflict, err)
 	for _, text := range w.notices {
 		e.to.Notice(text)
 	}
-	if err == nil && w.warns {
-		e.warn(w.replaced)
-	} else if err == nil && w.replaced != "" {
+	if err == nil && w.replaced != "" {
 		e.to.Notice(w.replaced)
 	}
 	if err == nil {
 		w.warnOfAmbiguousKey()
 	}
 	if err == nil && w.count > 0 {
-		w.rememberWritten()
-		e.leaveMoment()
 		err = w.sendReturned()
 	}
 	return fmt.Sprint(verb, " ", w.count), err
@@ -172,9 +168,9 @@ func (e *execution) writable(ctx context.Context, name sql.Name) (*sqltable.Defi
 // Compute implements tablewrite.Statement.
 func (w *writer) Compute(_ context.Context, a *tablewrite.Attempt) error {
 	w.held.release()
-	w.attempt = attempt{records: a, seen: map[string]bool{}, held: w.holdRows("Write the rows with several statements.")}
-	if w.checksOverwrites() {
-		w.overwrites = newOverwrites()
+	w.attempt = attempt{
+		records: a, seen: map[string]bool{}, oldKeys: map[string]string{},
+		held: w.holdRows("Write the rows with several statements."),
 	}
 	client := w.to
 	defer func() { w.to = client }()
@@ -212,13 +208,18 @@ func (h heldNotices) Notice(text string) {
 // read runs q, a SELECT within the statement, and calls take with each row. It records in the attempt which parts of
 // the target table q reads.
 func (w *writer) read(ctx context.Context, q bound, take func([]codecs.Value) error) error {
-	q.changed.name, q.changed.ends = w.topic.Name, w.records.Ends()
+	if w.Transaction == nil {
+		q.changed.name, q.changed.ends = w.topic.Name, w.records.Ends()
+	}
 	for _, t := range q.tables() {
-		if !q.changed.has(t) || q.Limit == 0 {
-			continue
-		}
-		if err := w.beginRead(ctx, t); err != nil {
-			return err
+		switch {
+		case t.Topic != w.topic.Name || q.Limit == 0:
+		case w.Transaction != nil:
+			q.onMoment = w.noteBasis
+		default:
+			if err := w.beginRead(ctx, t); err != nil {
+				return err
+			}
 		}
 	}
 	if w.records.IsDelayed() { // reads of other tables must see the writes that it waited for
@@ -231,17 +232,26 @@ func (w *writer) read(ctx context.Context, q bound, take func([]codecs.Value) er
 
 // beginRead must be called before the statement reads t, which is a table over the topic that it writes to.
 func (w *writer) beginRead(ctx context.Context, t snapshot.Table) error {
-	if !w.awaited {
-		if _, err := w.await(ctx, []snapshot.Table{t}, new(snapshot.Notices)); err != nil { // writes get no notices
-			return err
-		}
-		w.awaited = true
+	if err := w.awaitTable(ctx); err != nil {
+		return err
 	}
 	if keys, ok := t.NeededKeys(); ok && t.Name == w.table.Name {
 		return w.records.ReadKeys(ctx, keys)
 	}
 	return w.records.ReadAll(ctx)
 }
+
+// awaitTable returns when the node has the records of the table that were acknowledged before the statement.
+func (w *writer) awaitTable(ctx context.Context) (err error) {
+	if !w.awaited {
+		tables, patience := []snapshot.Table{{Definition: w.declared}}, snapshot.Patience{Most: w.patience(), Writes: true}
+		_, err = w.queries.Snapshots.Await(ctx, tables, patience, new(snapshot.Notices)) // writes get no notices
+		w.awaited = err == nil
+	}
+	return err
+}
+
+func memberPath(c sqltable.Column) codecs.Path { return codecs.MemberPath(cmp.Or(c.Member, c.Name)) }
 
 // record encodes row, which consists of SQL values, as the key and the value of a record.
 func (w *writer) record(row []codecs.Value) (key, value []byte, err error) {
@@ -252,7 +262,6 @@ func (w *writer) record(row []codecs.Value) (key, value []byte, err error) {
 	w.checkKey(cells)
 	key, value, err = w.table.Record(cells)
 	if err == nil {
-		w.watch(key, cells)
 		err = w.checkGenerated(value)
 	}
 	return key, value, err
@@ -264,7 +273,7 @@ func (w *writer) decode(record []byte) (row []codecs.Value, err error) {
 	if w.decoder == nil {
 		var paths []codecs.Path
 		for _, c := range w.columns {
-			paths = append(paths, codecs.MemberPath(cmp.Or(c.Member, c.Name)))
+			paths = append(paths, memberPath(c))
 		}
 		w.decoder = w.declared.Decoder(paths)
 	}
@@ -310,7 +319,7 @@ func (w *writer) put(row []codecs.Value, selected ...codecs.Value) (key []byte, 
 	}
 	w.records.Put(key, value)
 	w.count++
-	return key, cmp.Or(w.noteWritten(key, value), w.addReturned(value, selected))
+	return key, w.addReturned(value, selected)
 }
 
 // remove adds a tombstone for key to the attempt.
@@ -319,13 +328,20 @@ func (w *writer) remove(key []byte) error {
 		return err
 	}
 	w.records.Delete(key)
-	return w.noteWritten(key, nil)
+	return nil
 }
 
 // hold checks that a record of size bytes is within the size limit, and accounts for its memory.
 func (w *writer) hold(size int) error {
+	if err := w.checkSize(size); err != nil {
+		return err
+	}
+	return w.held.add(size + size/4)
+}
+
+func (w *writer) checkSize(size int) error {
 	if most := w.config.Limits.RecordBytes; size > most {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "row is too big: size %d, maximum size %d", size, most)
 	}
-	return w.held.add(size + size/4)
+	return nil
 }

@@ -57,10 +57,10 @@ func TestStatementSeesAWriteThatOvertakesIt(t *testing.T) {
 	for i, c := range []struct{ statement, other, tag, rows string }{
 		{`UPDATE %s SET n = n + 1 WHERE id = 1`, `UPDATE %s SET n = n * 2 WHERE id = 1`, "UPDATE 1", "1|21; 2|20"},
 		{`UPDATE %s SET n = n + 1 WHERE id = 1`, `DELETE FROM %s WHERE id = 1`, "UPDATE 0", "2|20"},
-		{`UPDATE %s SET n = -n WHERE n > 15`, `INSERT INTO %s VALUES (2, 0), (3, 30)`, "UPDATE 1", "1|10; 2|0; 3|-30"},
-		{`DELETE FROM %s WHERE id = 1 AND n = 10`, `INSERT INTO %s VALUES (1, 11)`, "DELETE 0", "1|11; 2|20"},
+		{`UPDATE %s SET n = -n WHERE n > 15`, `INSERT INTO %s VALUES (2, 0), (3, 30)` + replacing, "UPDATE 1", "1|10; 2|0; 3|-30"},
+		{`DELETE FROM %s WHERE id = 1 AND n = 10`, `UPDATE %s SET n = 11 WHERE id = 1`, "DELETE 0", "1|11; 2|20"},
 		{`DELETE FROM %s WHERE n = 30`, `INSERT INTO %s VALUES (3, 30)`, "DELETE 1", "1|10; 2|20"},
-		{`UPDATE %[1]s SET n = (SELECT sum(n) FROM %[1]s) WHERE id = 1`, `INSERT INTO %s VALUES (2, 5)`, "UPDATE 1", "1|15; 2|5"},
+		{`UPDATE %[1]s SET n = (SELECT sum(n) FROM %[1]s) WHERE id = 1`, `UPDATE %s SET n = 5 WHERE id = 2`, "UPDATE 1", "1|15; 2|5"},
 		{
 			`INSERT INTO %[1]s SELECT 3, 0 WHERE NOT EXISTS (SELECT FROM %[1]s WHERE id = 3)`, `INSERT INTO %s VALUES (3, 30)`,
 			"INSERT 0 0", "1|10; 2|20; 3|30",
@@ -135,7 +135,8 @@ func TestRowsOfWaitingWritesAreLimited(t *testing.T) {
 		var clients sync.WaitGroup
 		for range 12 {
 			clients.Go(func() {
-				n.want(`INSERT INTO t SELECT i, repeat('x', 1000) FROM generate_series(1, 600) i`, "INSERT 0 600")
+				n.want(`INSERT INTO t SELECT i, repeat('x', 1000) FROM generate_series(1, 600) i
+					ON CONFLICT (id) DO UPDATE SET v = excluded.v`, "INSERT 0 600")
 			})
 			synctest.Wait()
 		}
@@ -158,7 +159,8 @@ func TestWriteOutwaitsALock(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.want(`CREATE TABLE "in" (id int PRIMARY KEY); INSERT INTO "in" VALUES (2)`, "INSERT 0 1")
+		n.want(`CREATE TABLE "in" (id int PRIMARY KEY);
+			INSERT INTO "in" VALUES (2) ON CONFLICT (id) DO UPDATE SET id = excluded.id`, "INSERT 0 1")
 		time.AfterFunc(30*time.Second, func() { end(true) })
 		n.want(`DELETE FROM "in"`, "DELETE 2")
 	})

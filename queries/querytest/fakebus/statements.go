@@ -90,27 +90,43 @@ func errLocked() error {
 
 // Lock implements tablewrite.Log. It does not wait for other locks. While the lock has records in a partition, that
 // must have no transaction of Bus.Begin.
-func (l StatementLog) Lock(_ context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+func (l StatementLog) Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+	locks, err := l.LockAll(ctx, []bus.Topic{topic}, [][]int32{partitions})
+	if err != nil {
+		return nil, err
+	}
+	return locks[0], nil
+}
+
+// LockAll implements tablewrite.Log.
+func (l StatementLog) LockAll(_ context.Context, topics []bus.Topic, partitions [][]int32) (locks []bus.Lock, _ error) {
 	b := l.bus
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	t := b.topics[topic.Name]
-	if t == nil {
-		return nil, unknownTopic(topic.Name)
-	}
-	held := &lock{bus: b, topic: t, ends: map[int32]log.Offset{}, written: map[int32][]bus.OffsetRange{}}
-	for _, p := range partitions {
-		if b.transactions[t.parts[p]].locked {
-			return nil, errLocked()
+	var group []*lock
+	for i, topic := range topics {
+		t := b.topics[topic.Name]
+		if t == nil {
+			return nil, unknownTopic(topic.Name)
 		}
-		held.ends[p] = t.parts[p].Next()
+		held := &lock{bus: b, topic: t, ends: map[int32]log.Offset{}, written: map[int32][]bus.OffsetRange{}}
+		for _, p := range partitions[i] {
+			if b.transactions[t.parts[p]].locked {
+				return nil, errLocked()
+			}
+			held.ends[p] = t.parts[p].Next()
+		}
+		group = append(group, held)
 	}
-	for _, p := range partitions {
-		own := b.transactions[t.parts[p]]
-		own.locked = true
-		b.transactions[t.parts[p]] = own
+	for _, held := range group {
+		for p := range held.ends {
+			own := b.transactions[held.topic.parts[p]]
+			own.locked = true
+			b.transactions[held.topic.parts[p]] = own
+		}
+		held.group, locks = group, append(locks, held)
 	}
-	return held, nil
+	return locks, nil
 }
 
 // BeginPassing implements tablewrite.Log. The partitions get the records only at the commit, so all offsets are 0.
@@ -147,6 +163,7 @@ type lock struct {
 	topic   *topic
 	ends    map[int32]log.Offset
 	written map[int32][]bus.OffsetRange // nil once the lock has ended; guarded by bus.mu
+	group   []*lock                     // the locks that end together, including this one
 }
 
 func (l *lock) Ends() map[int32]log.Offset { return l.ends }
@@ -200,9 +217,16 @@ func (l *lock) Commit(context.Context) error {
 func (l *lock) Abort() { l.end(false) }
 
 func (l *lock) end(commit bool) {
+	l.bus.mu.Lock()
+	defer l.bus.mu.Unlock()
+	for _, member := range l.group {
+		member.release(commit)
+	}
+}
+
+// release unlocks the partitions. The caller holds bus.mu.
+func (l *lock) release(commit bool) {
 	b := l.bus
-	b.mu.Lock()
-	defer b.mu.Unlock()
 	if l.written == nil {
 		return
 	}

@@ -124,6 +124,9 @@ func (b *badRecords) guidHint(topic string, at position) string {
 // inLog returns the position in the log of a record that a run has read. isPresent is true if the run gets only records
 // that no later one replaces.
 func (t *topics) inLog(topic string, read position) (_ position, isPresent bool) {
+	if list := t.tails[topic]; list != nil && read.offset >= list[read.partition].end {
+		return uncommitted, true
+	}
 	if list := t.present[topic]; list != nil {
 		c := list[read.partition].seek(read.offset)
 		return position{read.partition, c.offset()}, true
@@ -175,6 +178,9 @@ func (b *badRecords) postpone(table *Table, at topicPartition, bad badRecord) er
 	r, ok := records.Next()
 	if !ok || r.Offset != bad.offset || len(r.Key) == 0 || !b.hasKeyOfRow(at.topic, &r) || b.count == maxPendingRecords {
 		return bad.err
+	}
+	if _, replaced := table.Pending.Row(r.Key); replaced {
+		return nil
 	}
 	if b.pending[at] == nil {
 		b.pending[at] = map[string]badRecord{}

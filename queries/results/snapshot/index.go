@@ -69,6 +69,9 @@ type place struct {
 
 func (s *indexes) get(t Table, topic *frozenTopic) *index {
 	name := fmt.Sprint(topic.ID, topic.Partitions, t.Kind, t.Option("time_zone"), t.Option("event_time_unit"))
+	if t.HasLines() {
+		name += fmt.Sprintf(" %q %q %q", t.Option("format"), t.Option("delimiter"), t.Stored().ColumnNames())
+	}
 	for _, column := range t.keyColumns() {
 		name += fmt.Sprintf(" %d %q %s", column, pathOf(t.Columns[column]), t.Columns[column].Type)
 	}
@@ -113,19 +116,19 @@ func (s *indexes) fit(grown *index) {
 	})
 }
 
-// lookup returns the records that some keys have at the ends of a topic. found is false if the index cannot tell.
+// lookup adds the records that some keys have at the ends of a topic. found is false if the index cannot tell.
 func (s *indexes) lookup(
-	ctx context.Context, from bus.TopicReader, t Table, topic *frozenTopic, keys [][]byte,
-) (rows Found, found bool, err error) {
+	ctx context.Context, from bus.TopicReader, t Table, topic *frozenTopic, keys [][]byte, to *Found,
+) (found bool, err error) {
 	err = s.use(ctx, from, t, topic, func(x *index) (err error) {
 		from := topic.readThrough(from)
 		found = x.reaches(topic)
 		for i := 0; i < len(keys) && found && err == nil; i++ {
-			found, err = x.addRow(&rows, from, topic, keys[i])
+			found, err = x.addRow(to, from, topic, keys[i])
 		}
 		return err
 	})
-	return rows, found, err
+	return found, err
 }
 
 // readThrough returns topics whose reads notice a compaction that has removed records which the snapshot needs.
@@ -225,14 +228,17 @@ func (x *index) advance(from bus.TopicReader, topic string, p int32, end log.Off
 	return nil
 }
 
-// addRow adds the record of a key, if it has one. known is false if the index cannot tell.
-func (x *index) addRow(to *Found, from bus.TopicReader, topic *frozenTopic, key []byte) (known bool, _ error) {
+// find returns the place of the row that a key has at the ends of a topic, which the index reaches.
+func (x *index) find(key []byte, topic *frozenTopic) (_ place, exists bool) {
 	hash, check := x.hashes(key)
 	at, exists := x.placeAt(hash, topic)
-	switch partition := topic.partitions[at.partition]; {
-	case !exists || at.check != check:
-		return true, nil
-	case at.deleted || at.offset < partition.First:
+	return at, exists && at.check == check && !at.deleted && at.offset >= topic.partitions[at.partition].First
+}
+
+// addRow adds the record of a key, if it has one. known is false if the index cannot tell.
+func (x *index) addRow(to *Found, from bus.TopicReader, topic *frozenTopic, key []byte) (known bool, _ error) {
+	at, exists := x.find(key, topic)
+	if !exists {
 		return true, nil
 	}
 	frames, err := from.Read(topic.Name, int32(at.partition), at.offset, 1, x.buf)
@@ -293,6 +299,11 @@ func (k *keyReader) ofRow(row []byte) (key []byte, ok bool) {
 
 // isCanonical reports whether a key is spelled as Definition.RecordKey does, so that it stands for no other key.
 func (k *keyReader) isCanonical(key []byte) bool {
+	return slices.ContainsFunc(k.readings(key), func(own []byte) bool { return bytes.Equal(own, key) })
+}
+
+// readings returns the keys of the rows for which a record key may stand, the likeliest first.
+func (k *keyReader) readings(key []byte) (keys [][]byte) {
 	readings, _ := recordkey.Parse(string(key)).AppendReadings(nil, k.paths)
 	for values := range slices.Chunk(readings, len(k.paths)) {
 		row := []byte{'{'}
@@ -300,9 +311,9 @@ func (k *keyReader) isCanonical(key []byte) bool {
 			row = append(codecs.AppendJSON(append(codecs.AppendJSONString(row, k.paths[i].Steps()[0].Member), ':'), v), ',')
 		}
 		row[len(row)-1] = '}'
-		if own, ok := k.ofRow(row); ok && bytes.Equal(own, key) {
-			return true
+		if own, ok := k.ofRow(row); ok {
+			keys = append(keys, own)
 		}
 	}
-	return false
+	return keys
 }

@@ -78,6 +78,13 @@ func (k *Kept) withEarlier(r *Reader, inputs []spec.Input) ([]spec.Input, error)
 	return slices.Clone(k.inputs), nil
 }
 
+// Forget lets later statements read another topic with the given name, because the transaction has dropped it.
+func (k *Kept) Forget(topic string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.topics, topic)
+}
+
 // noteTopic records the ID of t, and reports whether no other topic has been read under its name.
 func (k *Kept) noteTopic(t bus.Topic) bool {
 	if k.topics == nil {

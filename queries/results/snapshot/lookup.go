@@ -34,7 +34,13 @@ type position struct {
 	offset    log.Offset
 }
 
+// uncommitted is the position of a pending record.
+var uncommitted = position{offset: -1}
+
 func (p position) sentence(topic string) string {
+	if p == uncommitted {
+		return fmt.Sprintf("This transaction has written the row to topic %q.", topic)
+	}
 	return fmt.Sprintf("The row is in topic %q, partition %d, at offset %d.", topic, p.partition, p.offset)
 }
 
@@ -91,7 +97,10 @@ func (r *Reader) lookup(
 		return r.lookupInView(ctx, t, m)
 	case topic != nil:
 		if keys, ok := t.NeededKeys(); ok {
-			return r.indexes.lookup(ctx, r.config.Topics, t, topic, keys)
+			if keys, ok = t.Pending.addRows(&rows, t, keys); ok {
+				found, err = r.indexes.lookup(ctx, r.config.Topics, t, topic, keys, &rows)
+				return rows, found, err
+			}
 		}
 	}
 	return rows, false, nil

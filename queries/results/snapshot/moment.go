@@ -57,6 +57,18 @@ func (m *Moment) Fix(ctx context.Context, kept *Kept) (err error) {
 	return m.endWithRounds()
 }
 
+// Ends returns offsets of the partitions of a topic, before which the statement sees all records.
+func (m *Moment) Ends(ctx context.Context, topic bus.Topic) (ends []log.Offset, _ error) {
+	partitions, err := partitionsOf(m.config.Topics, topic)
+	if err == nil {
+		err = m.end(ctx, &frozenTopic{topic, partitions})
+	}
+	for _, at := range partitions {
+		ends = append(ends, at.Next)
+	}
+	return ends, err
+}
+
 // IsBehind reports whether Await stopped waiting for a view that had not caught up. It has then added a notice.
 func (m *Moment) IsBehind() bool { return m.gaveUp }
 

@@ -133,6 +133,9 @@ func (r *Reader) servePresent(ctx context.Context, t *topics, table Table) error
 	if slices.ContainsFunc(topic.partitions, func(at bus.Partition) bool { return at.First > 0 }) {
 		return ErrNotIndexed // the plan for a table warns that it lacks rows
 	}
+	if !table.Pending.isRegular(table) {
+		return ErrNotIndexed
+	}
 	var sets []offsetSet
 	err := r.indexes.use(ctx, r.config.Topics, table, topic, func(x *index) error {
 		if !x.reaches(topic) {
@@ -140,6 +143,11 @@ func (r *Reader) servePresent(ctx context.Context, t *topics, table Table) error
 		}
 		for p, at := range topic.partitions {
 			sets = append(sets, x.presentAt(p, at.Next))
+		}
+		for key := range table.Pending.keys() {
+			if at, exists := x.find([]byte(key), topic); exists {
+				sets[at.partition].remove(at.offset)
+			}
 		}
 		return nil
 	})

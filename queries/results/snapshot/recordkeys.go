@@ -9,6 +9,7 @@ import (
 	"leat/log/tiered"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
 )
 
 // CheckRecordKeys returns an error if the producer of a table gives its records other keys than statements do. A row
@@ -45,6 +46,17 @@ func RowKeys(table *sqltable.Definition) func(*log.Record) []byte {
 		return r.Key
 	}
 }
+
+// KeyedAlike reports whether the keys of two tables consist of the same fields, with the same types.
+func KeyedAlike(a, b *sqltable.Definition) bool {
+	return slices.EqualFunc(a.Key, b.Key, func(x, y string) bool {
+		c, d := a.Column(x), b.Column(y)
+		return pathOf(*c).Equal(pathOf(*d)) && (c.Type == d.Type || c.Type.IsInteger() && d.Type.IsInteger() ||
+			isVarying(c.Type) && isVarying(d.Type))
+	})
+}
+
+func isVarying(t sqltype.Type) bool { return t.IsText() && t.Base != sqltype.Char }
 
 // HasOneKey reports whether the key of a row has only one notation, so that the row can be looked up by its record key.
 // The values are as Definition.RecordKey takes them.

@@ -70,7 +70,7 @@ type skipper struct {
 // addSkipper lets a run skip records of a table, if that is possible.
 func (r *Reader) addSkipper(ctx context.Context, t *topics, p *plan.Plan, table Table) error {
 	at := slices.IndexFunc(p.Sources, func(s plan.Source) bool { return s.ReadsTable(table.Definition) })
-	if table.Times == nil || at < 0 {
+	if table.Times == nil || table.Pending != nil || at < 0 {
 		return nil
 	}
 	source := &p.Sources[at]

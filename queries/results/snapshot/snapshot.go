@@ -115,6 +115,8 @@ type Table struct {
 	Starred   bool // the statement may select all columns with *
 	// Ends has the offsets at which to stop reading some partitions of the topic. None is above the stable offset.
 	Ends map[int32]log.Offset
+	// Pending has the records that the statement's transaction has written to the topic. It is nil if there are none.
+	Pending *Pending
 }
 
 // Notices are messages for the client that explain why a result may be stale or unexpected.

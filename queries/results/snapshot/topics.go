@@ -9,6 +9,7 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/node/workload"
 	"leat/queries/plan"
 	"leat/queries/results/view"
 	"leat/queries/spec/sqltable"
@@ -24,6 +25,10 @@ type topics struct {
 	skippers map[string]*skipper
 	present  map[string][]presentPartition
 	watches  []*fieldWatch
+	// tails has the partitions of the frozen topics that continue with pending records.
+	tails     map[string][]tail
+	tailBytes int64
+	account   *workload.Account // counts tailBytes; nil until there are tails
 }
 
 // frozenTopic is a topic in the log, with the offsets of its partitions at the start of the run.
@@ -73,7 +78,7 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 	}
 	t := &topics{
 		TopicReader: all, frozen: map[string]*frozenTopic{}, served: map[string]*servedTopic{},
-		skippers: map[string]*skipper{}, present: map[string][]presentPartition{},
+		skippers: map[string]*skipper{}, present: map[string][]presentPartition{}, tails: map[string][]tail{},
 	}
 	for i := range run.Plan.Sources {
 		s := &run.Plan.Sources[i]
@@ -105,7 +110,8 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 		if w := newFieldWatch(table); w != nil {
 			t.watches = append(t.watches, w)
 		}
-		if err := cmp.Or(r.serve(ctx, t, table, run), r.addSkipper(ctx, t, run.Plan, table)); err != nil {
+		err := cmp.Or(r.serve(ctx, t, table, run), r.addSkipper(ctx, t, run.Plan, table), r.addTails(ctx, t, table))
+		if err != nil {
 			r.close(t)
 			return nil, err
 		}
@@ -182,6 +188,7 @@ func (r *Reader) serve(ctx context.Context, t *topics, table Table, run Run) err
 
 // close releases the resources of t at the end of a run.
 func (r *Reader) close(t *topics) {
+	t.account.Release()
 	for _, s := range t.skippers {
 		s.saveZones(r.summaries)
 		r.zones.fit(s.zones)
@@ -210,6 +217,15 @@ func (t *topics) Partition(topic string, p int32) (bus.Partition, error) {
 	if s := t.served[topic]; s != nil {
 		return bus.Partition{Next: s.count}, nil
 	}
+	at, err := t.committed(topic, p)
+	if list := t.tails[topic]; int(p) < len(list) {
+		at.Next += list[p].pending
+	}
+	return at, err
+}
+
+// committed is like Partition for a topic in the log, without the pending records.
+func (t *topics) committed(topic string, p int32) (bus.Partition, error) {
 	if list := t.present[topic]; int(p) < len(list) {
 		return bus.Partition{Partition: p, Next: list[p].count}, nil
 	}
@@ -237,6 +253,15 @@ func (t *topics) Read(topic string, p int32, from log.Offset, maxBytes int, buf 
 	if s := t.served[topic]; s != nil {
 		return s.read(from, buf)
 	}
+	if list := t.tails[topic]; list != nil {
+		return list[p].read(from, maxBytes, buf, func(from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
+			return t.readCommitted(topic, p, from, maxBytes, buf)
+		})
+	}
+	return t.readCommitted(topic, p, from, maxBytes, buf)
+}
+
+func (t *topics) readCommitted(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 	if list := t.present[topic]; list != nil {
 		return list[p].read(from, maxBytes, buf, t.reader(topic, p))
 	}

@@ -107,15 +107,11 @@ var ignored = []definition{
 
 const allowLoss, awaitSources, fromNow = "leat.allow_loss", "leat.await_sources", "leat.from_now"
 
-// RefuseWritesInTransaction is the name of a setting.
-const RefuseWritesInTransaction = "leat.refuse_writes_in_transaction"
-
 // own has the settings that Postgres lacks.
 var own = []definition{
 	{allowLoss, "off", boolean, false, "If it is on, a statement may rebuild views although their results lose rows."},
 	{awaitSources, "off", boolean, false, "If it is on, a statement sees what the databases of sources had committed."},
 	{fromNow, "off", boolean, false, "If it is on, a replaced materialized view keeps its state where that is possible."},
-	{RefuseWritesInTransaction, "off", boolean, false, "If it is on, writes after BEGIN are refused."},
 }
 
 // definitions has one entry for each name, in alphabetical order. byName has the names in lower case.

@@ -92,11 +92,6 @@ func (v *Values) AllowsLoss() bool { return v.orDefaults().changed[allowLoss] ==
 // AppliesFromNow returns leat.from_now.
 func (v *Values) AppliesFromNow() bool { return v.orDefaults().changed[fromNow] == "on" }
 
-// RefusesWritesInTransaction returns leat.refuse_writes_in_transaction.
-func (v *Values) RefusesWritesInTransaction() bool {
-	return v.orDefaults().changed[RefuseWritesInTransaction] == "on"
-}
-
 // Isolation is an isolation level, as SHOW has it.
 type Isolation string
 

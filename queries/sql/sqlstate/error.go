@@ -11,7 +11,10 @@ import (
 // Error is a problem with a statement or with one of its rows. It is not modified once it has been returned.
 type Error struct {
 	Code, Message, Hint string
-	Position            int // the byte offset in the statement plus 1; 0 = none
+	Detail              string // sentences about the particular case; may be ""
+	Position            int    // the byte offset in the statement plus 1; 0 = none
+	// Table and Constraint name the constraint that a statement violates. Table is as the topic has it.
+	Table, Constraint string
 	// NoSuchTable means that the name of a table stands for nothing, unlike a table whose topic is gone.
 	NoSuchTable bool
 }

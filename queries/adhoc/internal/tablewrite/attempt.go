@@ -20,6 +20,8 @@ type Attempt struct {
 	locked map[int32]log.Offset // end offsets of the locked partitions; nil without a lock
 	ends   map[int32]log.Offset // end offsets before the first read; nil if the table is not read
 	read   map[int32]bool
+	// condition is that of Require, or nil.
+	condition Condition
 
 	// Deletions are appended first, because UPDATE may give a row the key that another row had. finish moves them to
 	// records.
@@ -110,11 +112,39 @@ func (a *Attempt) takeEnds(ctx context.Context) (map[int32]log.Offset, error) {
 	return ends, nil
 }
 
-// Put adds the record of a row. key is nil if the table has none.
+// Put adds a record. key is nil if the table has none.
 func (a *Attempt) Put(key, value []byte) { a.add(a.records, key, value) }
 
 // Delete adds a tombstone for key. Tombstones are written before the records of Put.
 func (a *Attempt) Delete(key []byte) { a.add(a.deletions, key, nil) }
+
+// Records iterates over the records so far. Those with the same key come in the order in which they are written.
+func (a *Attempt) Records() iter.Seq[*log.Record] {
+	var all []log.Block
+	for _, of := range []blocks{a.deletions, a.records} {
+		for _, partition := range slices.Sorted(maps.Keys(of)) {
+			all = append(all, of[partition]...)
+		}
+	}
+	return recordsOf(all...)
+}
+
+// Rewrite replaces the value of each record of Put by the result of change.
+func (a *Attempt) Rewrite(change func(key, value []byte) ([]byte, error)) error {
+	old := a.records
+	a.records = blocks{}
+	for partition, list := range old {
+		delete(old, partition)
+		for r := range recordsOf(list...) {
+			value, err := change(r.Key, r.Value)
+			if err != nil {
+				return err
+			}
+			a.Put(r.Key, value)
+		}
+	}
+	return nil
+}
 
 func (a *Attempt) add(to blocks, key, value []byte) {
 	partition := a.partitionOf(key)
@@ -145,7 +175,8 @@ func (a *Attempt) finish() {
 	}
 	a.deletions = nil
 	// The log can choose the partition only for a single, unconditional Append. Otherwise choose it here.
-	if keyless := a.records[bus.AnyPartition]; len(keyless) > 1 || keyless != nil && a.hasRead() {
+	if keyless := a.records[bus.AnyPartition]; len(keyless) > 1 ||
+		keyless != nil && (a.hasRead() || a.write.grouped) {
 		partition, stored := a.write.log.KeylessPartition(a.write.topic)
 		a.records, a.write.stored = blocks{partition: keyless}, stored
 	}
@@ -178,6 +209,19 @@ func (a *Attempt) partitions() []int32 {
 	all := slices.AppendSeq(slices.Collect(maps.Keys(a.read)), maps.Keys(a.records))
 	slices.Sort(all)
 	return slices.Compact(all)
+}
+
+// addTo adds the records to t, with the expectations under which they may be stored.
+func (a *Attempt) addTo(t *bus.Txn) {
+	topic := a.write.topic.Name
+	for _, p := range a.partitions() {
+		if !a.write.passes() {
+			t.Expects = append(t.Expects, bus.Expectation{Topic: topic, Partition: p, End: a.expectedEnd(p)})
+		}
+		for _, block := range a.records[p] {
+			t.Appends = append(t.Appends, bus.Append{Topic: topic, Partition: p, Block: block})
+		}
+	}
 }
 
 // expectedEnd returns the end offset that partition must still have at the commit, or bus.AnyEnd.

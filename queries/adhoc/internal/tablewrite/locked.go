@@ -7,7 +7,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -32,18 +31,14 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 			return err
 		}
 	}
-	accepted, all := w.acceptOffers(ctx, lock.Ends())
-	// Answer the accepted offers even after a panic, because their statements wait without a timeout.
-	outcome := error(fault.New(fault.Timeout, codeUnknownOutcome, "another statement in the same batch of writes has "+
-		"crashed"))
-	defer func() { answerOffers(accepted, outcome) }()
-	w.prepareEarly(ctx, lock, all)
-	err = w.appendAll(ctx, lock, all)
-	if err == nil {
-		err = lock.Commit(onBehalfOf(ctx, accepted))
+	batch := w.newBatch()
+	defer batch.answer()
+	batch.accept(ctx, func(other *Attempt) bool { return other.holdsAt(lock.Ends()) })
+	w.prepareEarly(ctx, lock, batch.all)
+	if err := w.appendAll(ctx, lock, batch.all); err != nil {
+		return batch.settle(err)
 	}
-	outcome = err
-	return err
+	return batch.settle(lock.Commit(batch.onBehalfOf(ctx)))
 }
 
 // earlyPreparer is a bus.Lock that can prepare its commit during the appends.
@@ -63,8 +58,8 @@ func (w *write) prepareEarly(ctx context.Context, lock bus.Lock, a *Attempt) {
 // an offer in the meantime, it returns a nil lock and the outcome of that statement's commit.
 func (w *write) awaitLock(ctx context.Context, partitions []int32) (bus.Lock, error) {
 	var own *offer
-	if w.last.canShare() {
-		own = &offer{attempt: w.last, arrived: arrivalOf(ctx), client: arrival.ClientOf(ctx), outcome: make(chan error, 1)}
+	if !w.last.hasRead() {
+		own = w.offer(ctx, w.last)
 	}
 	ctx, stop := w.watchProducers(ctx)
 	defer stop()
@@ -93,7 +88,7 @@ func (w *write) computeAt(ctx context.Context, ends map[int32]log.Offset) error 
 		return err
 	}
 	if !w.last.holdsAt(ends) {
-		w.last, w.locksAll = nil, true
+		w.last, w.locksAll, w.alone = nil, true, true
 		return fault.New(fault.Conflict, bus.CodePartitionChanged, "the statement needs a partition that it has not locked")
 	}
 	return nil

@@ -3,11 +3,13 @@ package tablewrite
 import (
 	"hash/maphash"
 	"slices"
+
+	"leat/log"
 )
 
-// Repeated returns how many records have the same key as an earlier record of the attempt, and one such key.
-func (a *Attempt) Repeated() (count int, example []byte) {
-	// Sorted hashes take a fraction of the memory of a set of keys. A collision could only cause a wrong notice.
+// Repeated returns how many records of Put have the same key as an earlier one, and one such record.
+func (a *Attempt) Repeated() (count int, example log.Record) {
+	// Sorted hashes take a fraction of the memory of a set of all keys.
 	seed := maphash.MakeSeed()
 	var hashes []uint64
 	for _, partition := range a.partitions() {
@@ -18,19 +20,25 @@ func (a *Attempt) Repeated() (count int, example []byte) {
 			}
 		}
 		slices.Sort(hashes)
-		repeated := map[uint64]bool{}
+		suspects := map[uint64]bool{}
 		for i := 1; i < len(hashes); i++ {
 			if hashes[i] == hashes[i-1] {
-				count++
-				repeated[hashes[i]] = true
+				suspects[hashes[i]] = true
 			}
 		}
+		if len(suspects) == 0 {
+			continue
+		}
+		seen := map[string]bool{}
 		for r := range recordsOf(a.records[partition]...) {
-			if example != nil || len(repeated) == 0 {
-				break
-			}
-			if repeated[maphash.Bytes(seed, r.Key)] {
-				example = r.Key
+			switch {
+			case !suspects[maphash.Bytes(seed, r.Key)]:
+			case !seen[string(r.Key)]:
+				seen[string(r.Key)] = true
+			case count == 0:
+				count, example = 1, *r
+			default:
+				count++
 			}
 		}
 	}

@@ -12,6 +12,8 @@
 //  3. A lock does not stop producers. What they write during it is ordered after the statement, see lockedPartition.
 //  4. A statement runs again only after an error which proves that nothing was committed.
 //  5. A statement that does not read its table is not held up by a producer's transaction in it, see passing.go.
+//
+// The commit of a transaction is such a statement for each of its tables, see several.go.
 package tablewrite
 
 import (
@@ -41,6 +43,8 @@ type Log interface {
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 	Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error)
+	// LockAll is like Lock for several topics. Commit or Abort of one lock ends them all.
+	LockAll(ctx context.Context, topics []bus.Topic, partitions [][]int32) ([]bus.Lock, error)
 	// BeginPassing is like Lock, but its transaction neither waits for locks nor blocks them.
 	BeginPassing(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error)
 }
@@ -81,20 +85,17 @@ func New(l Log) *Writer { return &Writer{log: l} }
 // the error is Timeout "unknown_outcome". If the deadline of ctx passes after other writes have delayed the statement,
 // the error is sqlstate.SerializationFailure.
 func (w *Writer) Write(ctx context.Context, topic bus.Topic, s Statement) error {
-	one := &write{log: w.log, statement: s, topic: topic, turn: turn{of: &w.turns, queue: queueID{topic: topic.ID}}}
-	defer one.turn.leave()
-	err := one.run(ctx)
-	if err == nil && one.stored != nil {
-		one.stored()
-	}
-	if err != nil && one.contended && errors.Is(ctx.Err(), context.DeadlineExceeded) &&
-		fault.KindOf(err) != fault.Timeout {
-		return sqlstate.Errorf(sqlstate.SerializationFailure,
-			"nothing was written, because the statement timed out while waiting for other writes to the table").
-			WithHint(`Run the statement again. %s shows the transactions that it may have waited for.`,
-				howto.ListTransactions)
-	}
-	return err
+	one := w.newWrite(topic, s)
+	return group{one}.run(ctx, func(refusals int) error {
+		return one.try(ctx, refusals == 0 || refusals < cheapAttempts && s.IsCheap() && !one.metProducer)
+	})
+}
+
+// Draft returns an attempt that only collects records. The statement must not call ReadKeys, ReadAll or Require.
+func (w *Writer) Draft(topic bus.Topic) *Attempt { return newAttempt(w.newWrite(topic, nil), nil) }
+
+func (w *Writer) newWrite(topic bus.Topic, s Statement) *write {
+	return &write{log: w.log, statement: s, topic: topic, turn: turn{of: &w.turns, queue: queueID{topic: topic.ID}}}
 }
 
 // write is the state of one call of Write.
@@ -104,6 +105,9 @@ type write struct {
 	topic     bus.Topic
 	turn      turn
 	last      *Attempt // the latest complete attempt, or nil
+	fixed     *Attempt // an attempt whose records hold whenever its condition does, or nil
+	alone     bool     // the statement neither offers its records nor accepts those of others
+	grouped   bool     // it is committed together with writes to other topics
 	stored    func()   // from the last call of Log.KeylessPartition, or nil
 	locksAll  bool     // lock all partitions, because an attempt needed one that was not locked
 	contended bool     // the statement has waited for another write, or has been refused because of one
@@ -113,16 +117,41 @@ type write struct {
 	preparedEarly bool // an attempt has called PrepareEarly
 }
 
-func (w *write) run(ctx context.Context) error {
+// group has the writes that are committed together, in ascending order of their topics' IDs.
+type group []*write
+
+// run calls try until the records are stored, or until it returns an error that another attempt cannot avoid.
+func (g group) run(ctx context.Context, try func(refusals int) error) error {
+	defer g.leaveTurns()
+	err, contended := g.retry(ctx, try), false
+	for _, w := range g {
+		contended = contended || w.contended
+		if err == nil && w.stored != nil {
+			w.stored()
+		}
+	}
+	if err != nil && contended && errors.Is(ctx.Err(), context.DeadlineExceeded) && fault.KindOf(err) != fault.Timeout {
+		return sqlstate.Errorf(sqlstate.SerializationFailure,
+			"nothing was written, because the statement timed out while waiting for other writes to the table").
+			WithHint(`Run the statement again. %s shows the transactions that it may have waited for.`,
+				howto.ListTransactions)
+	}
+	return err
+}
+
+func (g group) retry(ctx context.Context, try func(refusals int) error) error {
 	pause := firstPause
 	for refusals := 0; ; refusals++ {
-		err := w.try(ctx, refusals == 0 || refusals < cheapAttempts && w.statement.IsCheap() && !w.metProducer)
+		err := try(refusals)
+		if errors.Is(err, errStored) {
+			return nil
+		}
 		switch codeOf(err) {
 		case bus.CodePartitionChanged: // the conflicting write has finished, so retry at once
-			w.contended = true
+			g[0].contended = true
 			continue
 		case bus.CodePartitionLocked:
-			w.contended = true
+			g[0].contended = true
 		case bus.CodeLockLost, bus.CodeMoving, sqlstate.SerializationFailure:
 		default:
 			return err
@@ -131,6 +160,12 @@ func (w *write) run(ctx context.Context) error {
 			return err
 		}
 		pause = min(2*pause, maxPause)
+	}
+}
+
+func (g group) leaveTurns() {
+	for _, w := range g {
+		w.turn.leave()
 	}
 }
 
@@ -180,12 +215,20 @@ func (w *write) compute(ctx context.Context, locked map[int32]log.Offset) error 
 	if !exists || now.ID != w.topic.ID {
 		return sqlstate.Errorf(sqlstate.UndefinedTable, "topic %q was deleted while the statement ran", w.topic.Name)
 	}
-	w.topic = now // it may have gained partitions
+	if now.Partitions != w.topic.Partitions {
+		w.fixed = nil
+	}
+	w.topic = now
 	a := newAttempt(w, locked)
-	if err := w.statement.Compute(ctx, a); err != nil {
+	if w.fixed != nil {
+		a.records, a.condition = w.fixed.records, w.fixed.condition
+	} else if err := w.statement.Compute(ctx, a); err != nil {
 		return err
 	}
 	a.finish()
+	if err := w.checkCondition(ctx, a); err != nil {
+		return err
+	}
 	w.last = a
 	return ctx.Err()
 }
@@ -213,17 +256,22 @@ func (w *write) sharedShard(partitions []int32) (shard uint64, shared bool) {
 	return shard, true
 }
 
-// transact writes the records of an attempt with one command.
+// transact writes the records of an attempt, and of the offers that it accepts, with one command.
 func (w *write) transact(ctx context.Context, shard uint64, a *Attempt) error {
-	t := bus.Txn{Shard: shard}
-	for _, p := range a.partitions() {
-		if !w.passes() {
-			t.Expects = append(t.Expects, bus.Expectation{Topic: w.topic.Name, Partition: p, End: a.expectedEnd(p)})
-		}
-		for _, block := range a.records[p] {
-			t.Appends = append(t.Appends, bus.Append{Topic: w.topic.Name, Partition: p, Block: block})
-		}
+	batch := w.newBatch()
+	defer batch.answer()
+	if a == w.fixed {
+		batch.accept(ctx, func(other *Attempt) bool {
+			at, shared := w.sharedShard(other.partitions())
+			return shared && at == shard
+		})
 	}
+	t := bus.Txn{Shard: shard}
+	batch.all.addTo(&t)
+	return batch.settle(w.send(batch.onBehalfOf(ctx), t))
+}
+
+func (w *write) send(ctx context.Context, t bus.Txn) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), appendTime)
 	defer cancel()
 	_, err := w.log.Transact(ctx, t)

@@ -483,7 +483,7 @@ func TestAbandonedInsertDoesNotShareALock(t *testing.T) {
 			s.t.Errorf("the errors are %q", got)
 		}
 		ctx := arrival.NewContext(s.t.Context(), new(arrival.Stamp))
-		if !arrival.Abandoned(onBehalfOf(ctx, []*offer{{}, {client: leftClient{}}})) {
+		if shared := (&batch{accepted: []*offer{{}, {client: leftClient{}}}}); !arrival.Abandoned(shared.onBehalfOf(ctx)) {
 			s.t.Error("a shared commit ignores a client that has left since")
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -73,10 +74,14 @@ func (s *session) connect(ctx context.Context, at *sim.Client) error {
 	return err
 }
 
-// run sends a statement with the extended or the simple query protocol.
+// run sends one or more statements as a transaction, with the extended or the simple query protocol.
 func (s *session) run(ctx context.Context, statement string, extended bool) (err error) {
 	if extended {
-		_, err = s.conn.PgConn().ExecParams(ctx, statement, nil, nil, nil, nil).Close()
+		var batch pgconn.Batch
+		for one := range strings.SplitSeq(statement, ";") {
+			batch.ExecParams(one, nil, nil, nil, nil)
+		}
+		err = s.conn.PgConn().ExecBatch(ctx, &batch).Close()
 	} else {
 		_, err = s.conn.Exec(ctx, statement)
 	}

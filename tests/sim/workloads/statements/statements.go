@@ -1,4 +1,4 @@
-// Package statements has SQL statements that count up the rows of tables, over Postgres's protocol and over HTTP.
+// Package statements has SQL statements and transactions that count up rows, over Postgres's protocol and over HTTP.
 package statements
 
 import (
@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/internal/testenv"
 	"leat/tests/sim"
@@ -21,6 +23,7 @@ func start(c *sim.Cluster) (check func()) {
 	for _, t := range tables {
 		t.start(c)
 	}
+	tables = append(tables, startTransactions(c))
 	return func() {
 		for _, t := range tables {
 			for _, n := range c.Nodes() { // a statement with an unknown outcome may still be committing
@@ -35,6 +38,7 @@ func start(c *sim.Cluster) (check func()) {
 type table struct {
 	name                  string
 	partitions, rows      int
+	transaction           string // if it is not "", the table is a view, and this script adds 1 to each of its rows
 	acknowledged, unknown atomic.Int64
 }
 
@@ -51,6 +55,29 @@ func (t *table) start(c *sim.Cluster) {
 	})
 }
 
+// startTransactions starts clients whose transactions count in three tables. It returns the view of all counts.
+func startTransactions(c *sim.Cluster) *table {
+	c.Admin.Retry("POST", "/sql", `CREATE TABLE IF NOT EXISTS txn_one (id int PRIMARY KEY, n int);
+		CREATE TABLE IF NOT EXISTS txn_spread (id int PRIMARY KEY, n int) WITH (partitions = 3);
+		CREATE TABLE IF NOT EXISTS txn_log (n int PRIMARY KEY) WITH (partitions = 2);
+		INSERT INTO txn_one VALUES (1, 0) ON CONFLICT DO NOTHING;
+		INSERT INTO txn_spread SELECT i, 0 FROM generate_series(1, 6) i ON CONFLICT DO NOTHING;
+		CREATE OR REPLACE VIEW txn_all AS TABLE txn_one UNION ALL TABLE txn_spread UNION ALL SELECT 1, count(*) FROM txn_log`)
+	t := &table{name: "txn_all", rows: 8, transaction: `UPDATE txn_one SET n = n + 1; UPDATE txn_spread SET n = n + 1;
+		INSERT INTO txn_log SELECT n FROM txn_one`}
+	for i := range 2 {
+		session := &session{cluster: c}
+		c.Go(fmt.Sprint("sql/transactions/", i), time.Millisecond, func(at *sim.Client) error {
+			err := t.step(at, session.execute)
+			if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && (refusal.Code == "40001" || refusal.Code == "23505") {
+				return nil // the other client has won
+			}
+			return err
+		})
+	}
+	return t
+}
+
 // awaitBurst makes all clients write at about the same time. A statement takes only milliseconds, so with random
 // pauses they would rarely conflict.
 func awaitBurst(at *sim.Client) {
@@ -62,6 +89,8 @@ func awaitBurst(at *sim.Client) {
 // increment returns a statement that adds 1 to each row.
 func (t *table) increment(r *rand.Rand) string {
 	switch {
+	case t.transaction != "":
+		return t.transaction
 	case r.IntN(2) == 0:
 		return fmt.Sprintf("INSERT INTO %s SELECT i, 1 FROM generate_series(1, %d) i "+
 			"ON CONFLICT (id) DO UPDATE SET n = %[1]s.n + 1", t.name, t.rows)

@@ -9,6 +9,7 @@ public class Client {
             describe(c.getMetaData());
             System.out.println(c.getSchema() + " " + c.isValid(60));
             query(c);
+            write(c);
         }
     }
 
@@ -61,6 +62,30 @@ public class Client {
         Statement paged = c.createStatement();
         paged.setFetchSize(2);
         show(paged.executeQuery("SELECT * FROM shop.visits ORDER BY 1"), "Page", "day");
+    }
+
+    static void write(Connection c) throws SQLException {
+        Statement s = c.createStatement();
+        PreparedStatement insert = c.prepareStatement("INSERT INTO orders (region, id, amount) VALUES ('west', ?, 1)");
+        System.out.println(s.executeUpdate("DELETE FROM orders"));
+        c.rollback();
+        insert.setInt(1, 4);
+        insert.executeUpdate();
+        Savepoint savepoint = c.setSavepoint();
+        s.executeUpdate("DELETE FROM orders");
+        c.rollback(savepoint);
+        c.commit();
+        c.setAutoCommit(true); // the default, with which a batch is a transaction
+        for (int id : List.of(5, 4)) {
+            insert.setInt(1, id);
+            insert.addBatch();
+        }
+        try {
+            insert.executeBatch();
+        } catch (BatchUpdateException e) {
+            System.out.println(e.getSQLState());
+        }
+        show(s.executeQuery("SELECT id FROM orders ORDER BY id"), "id");
     }
 
     static void show(ResultSet rows, String... columns) throws SQLException {

@@ -29,3 +29,18 @@ with psycopg.connect(sys.argv[1]) as conn:
         print(error.sqlstate, error.diag.statement_position)
         conn.rollback()
     print(conn.execute("SELECT count(*) FROM orders WHERE id = ANY(%s)", [[1, 3]]).fetchone())
+
+    order = "INSERT INTO orders (region, id, amount) VALUES ('west', %s, 1)"
+    ids = "SELECT array_agg(id ORDER BY id) FROM orders"
+    conn.execute("DELETE FROM orders")
+    print(conn.execute(ids).fetchone())
+    conn.rollback()
+    with conn.transaction():
+        conn.execute(order, [4])
+        try:
+            with conn.transaction():  # a savepoint
+                conn.cursor().executemany(order, [[5], [4]])
+        except psycopg.errors.UniqueViolation as error:
+            print(error.diag.constraint_name, error.diag.message_detail)
+        conn.execute("UPDATE orders SET id = 6 WHERE id = 4")
+    print(conn.execute(ids).fetchone())

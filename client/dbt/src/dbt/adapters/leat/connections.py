@@ -38,7 +38,7 @@ class LeatCredentials(PostgresCredentials):
 
 
 class LeatConnectionManager(PostgresConnectionManager):
-    """Opens no transactions: Leat stores each write at once, and a ROLLBACK after one is an error."""
+    """Opens no transactions: models change definitions, which take effect at once, and views see only commits."""
 
     TYPE = "leat"
 
@@ -57,9 +57,13 @@ class LeatConnectionManager(PostgresConnectionManager):
         self.get_response(cursor)
         return list(cursor) if cursor.description else []
 
-    def copy(self, target: str, rows: Rows) -> None:
-        """Stores all rows or none. Unlike an INSERT, a COPY is not limited to 1 MiB."""
-        sql = f"copy {target} from stdin (format csv)"
+    def copy(self, target: str, rows: Rows, *, replace: bool = False) -> None:
+        """Stores all rows or none. Unlike an INSERT, a COPY is not limited to 1 MiB.
+
+        With replace, a row takes the place of the one that has its primary key.
+        """
+        options = "format csv, on_conflict replace" if replace else "format csv"
+        sql = f"copy {target} from stdin ({options})"
         data = io.StringIO("".join(",".join(map(csv_field, row)) + "\n" for row in rows))
         with self.exception_handler(sql), self.get_thread_connection().handle.cursor() as cursor:
             cursor.copy_expert(sql, data)

@@ -139,7 +139,7 @@ class Table:
         """Stores rows and deletions with one statement, so that dependents never see a part of the change."""
         if records:
             with self.scratch("changes", self._over_topic(f"{key}, __deleted text")) as writer:
-                self.session.copy(str(writer), records)
+                self.session.copy(str(writer), records, replace=True)
         return len(records)
 
     def _over_topic(self, elements: str, *options: str) -> str:
