@@ -151,8 +151,12 @@ func (m *mirror) copyRows(r *mirrored) error {
 	}
 	upsert := ""
 	if r.key != "" || !m.appends {
+		empty, err := m.leat.run(`TABLE "` + table + `" LIMIT 0`)
+		if err != nil {
+			return err
+		}
 		var set []string
-		for _, name := range m.leat.must(`TABLE "` + table + `" LIMIT 0`).names {
+		for _, name := range empty.names {
 			set = append(set, fmt.Sprintf(`"%s" = excluded."%[1]s"`, name))
 		}
 		upsert = " ON CONFLICT (" + key + ") DO UPDATE SET " + commas(set)
