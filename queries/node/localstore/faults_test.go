@@ -1,6 +1,7 @@
 package localstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -184,6 +185,95 @@ func TestAFullDiskKeepsTheStore(t *testing.T) {
 			t.Errorf("%d of the files %q are in use", used, blobs)
 		}
 	})
+}
+
+// TestWritesContinueAfterAFailedCompaction: the disk has space for new tables but not for their compaction, until
+// writes wait for it. A cursor may be open meanwhile. It runs in real time, because Pebble measures the expiry of a
+// failure from the start of the process.
+func TestWritesContinueAfterAFailedCompaction(t *testing.T) {
+	const keys, space = 100, 16 << 10
+	writes := map[string]func(Store, context.Context, []byte, func(Writer)) error{
+		"Ingest": Store.Ingest,
+		"Load":   Store.Load,
+		"Commit": func(s Store, ctx context.Context, position []byte, fill func(Writer)) error {
+			b := s.NewBatch()
+			fill(b)
+			if err := b.Commit(ctx, position); err != nil {
+				return err
+			}
+			return s.Flush(ctx)
+		},
+	}
+	for name, write := range writes {
+		t.Run(name, func(t *testing.T) {
+			files := &smallFiles{FS: vfs.NewMem()}
+			s := open(t, newFolder(Config{Dir: "d", files: files, pause: time.Millisecond}), Options{Format: "test"})
+			ctx, cancel := context.WithTimeout(t.Context(), testenv.Patience)
+			defer cancel()
+			round := 0
+			next := func() error {
+				round++
+				return write(s, ctx, fmt.Append(nil, round), func(w Writer) {
+					for k := range keys {
+						w.Put(fmt.Appendf(nil, "%03d-%d", k, round), make([]byte, 50))
+					}
+				})
+			}
+			shrink := func() error { return cmp.Or(next(), s.Shrink(ctx)) }
+			for range rounds {
+				must(t, next())
+			}
+			must(t, shrink()) // Pebble excludes only tables below level 0 after a failure
+			cursor, err := s.NewCursor(nil, nil)
+			must(t, err)
+			for _, call := range []func() error{next, shrink} {
+				files.most.Store(space)
+				for refusals := 0; refusals < 3; {
+					if err := call(); fault.KindOf(err) == fault.DiskFull {
+						refusals++
+					} else {
+						must(t, cmp.Or(err, ctx.Err()))
+					}
+				}
+				files.most.Store(0)
+				for successes := 0; successes < stallOverlap; {
+					if err := call(); fault.KindOf(err) != fault.DiskFull { // it may still report the last attempt
+						must(t, cmp.Or(err, ctx.Err()))
+						successes++
+					}
+				}
+			}
+			must(t, cursor.Close())
+		})
+	}
+}
+
+// smallFiles is a file system that has no space for a table of more than most bytes, unless that is 0.
+type smallFiles struct {
+	vfs.FS
+	most atomic.Int64
+}
+
+func (f *smallFiles) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	created, err := f.FS.Create(name, category)
+	if err != nil || !strings.HasSuffix(name, ".sst") {
+		return created, err
+	}
+	return &smallFile{File: created, most: &f.most}, nil
+}
+
+type smallFile struct {
+	vfs.File
+	most *atomic.Int64
+	size int64
+}
+
+func (f *smallFile) Write(p []byte) (int, error) {
+	f.size += int64(len(p))
+	if most := f.most.Load(); most > 0 && f.size > most {
+		return 0, syscall.ENOSPC
+	}
+	return f.File.Write(p)
 }
 
 func TestAPanicMakesTheStoreFail(t *testing.T) {

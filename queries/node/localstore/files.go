@@ -8,6 +8,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"leat/internal/fault"
@@ -69,11 +70,23 @@ func (f *files) writeFailed(err error) error {
 			report()
 		}
 	}
-	if fault.KindOf(err) == fault.DiskFull || f.store.Err() != nil {
+	if fault.KindOf(err) == fault.DiskFull {
+		f.store.pause()
+		return noSpace{err}
+	}
+	if f.store.Err() != nil {
 		f.store.pause()
 	}
 	return err
 }
+
+// noSpace wraps the error of a write that has found the disk full. Pebble takes it for a cancellation, and so asks for
+// the compaction again at once. After any other error it excludes the tables from compactions for 30 seconds, and then
+// looks for work only after the next write. That write would never come, because writes wait for the compaction.
+type noSpace struct{ error }
+
+func (e noSpace) Unwrap() error      { return e.error }
+func (noSpace) Is(target error) bool { return target == pebble.ErrCancelledCompaction }
 
 func (f *files) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	if strings.HasSuffix(name, ".blob") {

@@ -6,7 +6,7 @@
 //
 // A store that is damaged, or whose disk reports an error, has failed for good. Its files are deleted and all of its
 // methods return an error. The owner then closes it, opens it again, which gives an empty store, and fills that. A full
-// disk does not make a store fail.
+// disk does not make a store fail: writes return an error, and succeed again once there is space.
 //
 // All errors are faults that can be retried. This is the only package that imports Pebble.
 package localstore

@@ -59,7 +59,7 @@ func (s *pebbleStore) pebbleOptions(options Options) *pebble.Options {
 				s.notify(info.Err)
 			},
 			CompactionBegin: s.scheduler.noteCompaction,
-			CompactionEnd:   func(info pebble.CompactionInfo) { s.notify(info.Err) },
+			CompactionEnd:   s.compactionEnded,
 		},
 	}
 	o.Levels[0] = pebble.LevelOptions{

@@ -3,6 +3,7 @@ package localstore
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -30,6 +31,11 @@ const (
 	laterRewrites = 8
 	// reviewProbes is the number of probes after which a postponed compaction is considered again.
 	reviewProbes = 4096
+
+	// A compaction that has found no space may have written much. The next one begins after backoffFactor times its
+	// duration, but at most after maxBackoff.
+	backoffFactor = 4
+	maxBackoff    = 10 * time.Second
 )
 
 // backlog describes the new tables of a store.
@@ -68,6 +74,7 @@ type scheduler struct {
 	compacting     atomic.Bool
 	movesValues    atomic.Bool  // the current or the last compaction writes its large values again
 	shrinking      atomic.Int32 // calls of Store.Shrink, during which nothing is postponed
+	backoff        atomic.Int64 // the time.Duration to wait before the next compaction
 	pinned         int64        // see backlog; only the goroutine uses it
 
 	// A write counts for the backlog only once it is in a table. Otherwise a deletion could start a compaction that does
@@ -107,8 +114,15 @@ func (c *scheduler) start(db *pebble.DB) {
 			case <-c.stopped:
 				return
 			case <-c.woken:
-				c.review(db)
 			}
+			if backoff := time.Duration(c.backoff.Swap(0)); backoff > 0 {
+				select {
+				case <-c.stopped:
+					return
+				case <-time.After(backoff):
+				}
+			}
+			c.review(db)
 		}
 	})
 }
@@ -197,6 +211,11 @@ func (c *scheduler) noteCompaction(info pebble.CompactionInfo) {
 		c.inTables.take()
 		c.probes.Store(0)
 	}
+}
+
+// noteRefusal is called when a compaction has failed for lack of space.
+func (c *scheduler) noteRefusal(took time.Duration) {
+	c.backoff.Store(int64(min(backoffFactor*took, maxBackoff)))
 }
 
 // Register does not start the goroutine, because Pebble does not call Unregister if it then fails to open.

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"leat/internal/fault"
 )
 
 // pebbleBatch implements Batch.
@@ -97,6 +100,15 @@ func (s *pebbleStore) pause() {
 	}
 }
 
+// compactionEnded reports a lack of space itself, because Pebble does not call backgroundError for noSpace.
+func (s *pebbleStore) compactionEnded(info pebble.CompactionInfo) {
+	if fault.KindOf(info.Err) == fault.DiskFull {
+		s.scheduler.noteRefusal(info.Duration)
+		s.backgroundError(info.Err)
+	}
+	s.notify(info.Err)
+}
+
 // notify is called at the end of a flush or compaction.
 func (s *pebbleStore) notify(err error) {
 	if err != nil {
@@ -168,11 +180,22 @@ func (s *pebbleStore) Shrink(ctx context.Context) error {
 	return s.use(func() error { // outside of it, a write may reopen Pebble with another scheduler
 		s.scheduler.shrinking.Add(1)
 		defer s.scheduler.shrinking.Add(-1)
-		err := s.db.Compact(ctx, nil, []byte(KeyLimit), false)
-		if ctx.Err() != nil { // that is no failure of the store
+		compacting, cancel := context.WithCancelCause(ctx)
+		var watching sync.WaitGroup
+		defer watching.Wait()
+		defer cancel(nil)
+		watching.Go(func() { // Compact repeats a compaction for as long as it finds no space
+			var err error
+			for err == nil {
+				_, err = s.await(compacting, nil)
+			}
+			cancel(err)
+		})
+		err := s.db.Compact(compacting, nil, []byte(KeyLimit), false)
+		if err == nil || ctx.Err() != nil { // that is no failure of the store
 			return nil
 		}
-		return err
+		return cmp.Or(context.Cause(compacting), err)
 	})
 }
 
