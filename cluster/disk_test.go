@@ -122,11 +122,8 @@ func testFullDiskOfOneNode(t *testing.T) {
 		})
 	}
 	testenv.Eventually(t, "the node leads", leads)
-	if lack := g.nodes[0].Shortage(); lack != 0 {
-		t.Errorf("%d bytes lack of disks with room", lack)
-	}
 	disks["b"].set(reserve + 1)
-	testenv.Eventually(t, "the others know that its room gets short", func() bool { return g.nodes[0].Shortage() > 0 && g.nodes[2].Shortage() > 0 })
+	testenv.Eventually(t, "its space gets low", func() bool { return full.disk.Lack() > 0 })
 	if full.disk.Full() {
 		t.Error("writes are refused before there is time to make room")
 	}

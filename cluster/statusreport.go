@@ -60,7 +60,7 @@ func (s *rpcService) Stand(_ int, status *members.Status) error {
 	}
 	*status = members.Status{
 		Applied: shards.Applied(), Digests: make(map[uint64][]fsm.Digest),
-		Short: space.Short(), Lack: space.Lack(),
+		Short:    space.Short(),
 		Disk:     space.State(),
 		Commands: s.node.version.Supported, ClusterVersion: s.node.version.Active(),
 		Services: s.node.config.Services, Replicas: s.node.config.Replicas,

@@ -24,8 +24,8 @@ const (
 	leastReserve = 24 << 20
 	mostReserve  = 512 << 20
 	// earlyShare and mostEarly determine how much space should be free in addition to the reserve: a quarter of the
-	// file system, at most mostEarly. With less, the node deletes query results that are also stored elsewhere, so that
-	// it need not refuse writes.
+	// file system, at most mostEarly. With less, space is low: the node shortens its raft log and moves records to the
+	// object store early, so that it need not refuse writes. It never deletes what a user can read.
 	earlyShare = 4
 	mostEarly  = 1 << 30
 	// startLeast is the free space that a start needs in addition to a second copy of each checkpoint.
@@ -164,7 +164,7 @@ func (d *Space) Low() bool {
 }
 
 // lacking returns how many bytes should be freed so that writes need not be refused, 0 if there is enough space. It
-// adds a quarter of the early margin, so that records are deleted in larger steps and not continuously.
+// adds a quarter of the early margin, so that space is freed in larger steps and not continuously.
 func lacking(free, total int64) int64 {
 	early := min(total/earlyShare, mostEarly)
 	if free >= Reserve(total)+early {

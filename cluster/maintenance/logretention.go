@@ -12,7 +12,7 @@ import (
 // entries that an offline member lacks. A replica drops these entries in any of the following cases:
 //
 //   - They are larger than Config.CatchUpBytes, or so much larger than the shard that a snapshot is cheaper.
-//   - Disk space is low. The entries are dropped before the node resorts to deleting query results.
+//   - Disk space is low.
 //   - The raft log has more than Config.RaftLogFiles segments, each of which takes a file descriptor.
 //
 // A replica also loses the retained entries when it restarts, because the raft library then reads only the entries

@@ -19,7 +19,6 @@ type Status struct {
 	Digests        map[uint64][]fsm.Digest
 	WallMs         int64 // the node's time in Unix ms; for release 0.7, its wall clock
 	Short          bool  // the disk is almost full, so the node refuses writes to the shards that it leads
-	Lack           int64 // bytes of disk space that must be freed for the node to accept writes; 0 if it has enough
 	Disk           bus.Disk
 	Commands       feature.Version // the highest cluster version that the node supports
 	ClusterVersion feature.Version // the cluster version known to the node

@@ -315,22 +315,16 @@ func (s *Storage) Due(topic string, partition int32, policy bus.Retention) (log.
 	return first, s.shards.ExplainClosed(topic, shard, err)
 }
 
-// Reclaim frees the disk space of trimmed records in this node's replica of a shard. It is a no-op if there is no local
-// replica.
-func (s *Storage) Reclaim(shard uint64) error {
-	if local := s.shards.FindLocal(shard); local != nil {
-		return local.Reclaim()
-	}
-	return nil
-}
-
 // reclaimWhereRead frees the disk space of trimmed records in the replica that serves this node's reads of the shard:
 // the local replica if it is current, otherwise the leader's. The other replicas free the space at their next
 // checkpoint.
 func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
 	in := s.shards.Get(id)
 	if in.Reader.IsCurrent() || s.config.Peers.IsLone() {
-		return s.Reclaim(id)
+		if local := s.shards.FindLocal(id); local != nil {
+			return local.Reclaim()
+		}
+		return nil
 	}
 	// Best effort: the records are already trimmed, so ignore errors.
 	_ = s.config.Peers.Network.Call(ctx, s.config.Peers.Name(in.Leader().ID), "Reclaim", id, new(int))
@@ -377,23 +371,11 @@ func (s *Storage) deleteBefore(
 	return done.Trimmed[0], max(0, old.Bytes-left.Bytes), err
 }
 
-// Shortage returns how many bytes must be freed before all nodes accept writes. It is the largest disk space deficit of
-// any reachable node, including this one.
-func (s *Storage) Shortage() int64 {
-	lack := s.config.Disk.Lack()
-	for _, other := range s.config.Peers.Members().Others {
-		if status := other.Status(); status != nil {
-			lack = max(lack, status.Lack)
-		}
-	}
-	return lack
-}
-
 // AdmitCopy reserves disk space for derived data that can be rebuilt from the log, such as a query's on-disk state. It
 // returns an error if this node does not have enough space.
 func (s *Storage) AdmitCopy(bytes int) error { return s.config.Disk.AdmitCopy(bytes) }
 
-// Spare returns how many more bytes fit on this node's disk before the node starts deleting data to make room.
+// Spare returns how many more bytes fit on this node's disk before its space is low, see disk.Spare.
 func (s *Storage) Spare() int64 { return disk.Spare(s.config.Disk.State()) }
 
 // NoteDiskFull reports that a write of derived data has failed for lack of space, for example because of a quota.

@@ -32,7 +32,7 @@ func (p *pressure) measure() {
 		}
 	}
 	disk := p.config.Disk.State()
-	// With a lack of space the node would delete the results of queries, whatever has filled its disk.
+	// With a lack of space the node would soon refuse writes, whatever has filled its disk.
 	p.own.Store(disk.Total > 0 && bytes > disk.Free-disk.Reserve || p.config.Disk.Lack() > 0)
 }
 

@@ -13,7 +13,6 @@ import (
 
 	"leat/cluster"
 	"leat/cluster/membership"
-	"leat/cluster/retention"
 	"leat/connectors"
 	"leat/internal/fault"
 	"leat/internal/memory"
@@ -42,11 +41,6 @@ type clusterNode struct {
 	err         error         // the node's error, once it has ended
 	held        commitGate
 }
-
-// spaciousStorage reports that the disk has room, however full this machine's disk is.
-type spaciousStorage struct{ *retention.Storage }
-
-func (spaciousStorage) Shortage() int64 { return 0 }
 
 // commitGate blocks the next epoch commit once it is armed.
 type commitGate struct {
@@ -134,7 +128,7 @@ func (c *testCluster) open(config cluster.Config) *clusterNode {
 	s.held = commitGate{ShardedDocs: own.Documents, arrived: make(chan bus.Txn, 1), release: make(chan struct{}), outcome: make(chan error, 1)}
 	s.manager = manage.NewManager(manage.ManagerConfig{
 		SinkKinds: connectors.SinkKinds(),
-		Topics:    own.Topics, Docs: &s.held, Sinks: own.Topics, Clock: querytest.BubbleClock{}, Leaders: node.Leaders, Owner: s.id, Storage: spaciousStorage{own.Storage},
+		Topics:    own.Topics, Docs: &s.held, Sinks: own.Topics, Clock: querytest.BubbleClock{}, Leaders: node.Leaders, Owner: s.id, Storage: own.Storage,
 		Options: engine.Options{EpochInterval: 10 * time.Millisecond}, HasReplica: own.Topics.HasReplica,
 	})
 	s.catalogue = catalogue.New(own.Topics, own.Documents, nil, nil, connectors.SinkKinds())

@@ -155,7 +155,7 @@ func TestEachNodeTrimsItsOwnVersions(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"a":1}`})
 		nodes := []string{"one", "two"}
 		one, _ := startPair(t, b, func(c *manage.ManagerConfig) {
-			c.Storage, c.Results.TTLMs = ledStorage{b.Storage(nil), b, fakebus.NodeLeaders(nodes[0])}, 60_000
+			c.Storage, c.Results.TTLMs = ledStorage{b.Storage(), b, fakebus.NodeLeaders(nodes[0])}, 60_000
 			nodes = nodes[1:]
 		})
 		const text = `{"name":"q","source":{"topic":"in"}}`

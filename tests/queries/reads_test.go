@@ -295,7 +295,7 @@ func TestReaderAndTrimmedResults(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)
-		m := startManager(t, b, "one", withRetention(b, bus.Retention{}, nil))
+		m := startManager(t, b, "one", withRetention(b, bus.Retention{}))
 		const brief = `,"results":{"ttl":"5s"}`
 		m.create(named("w", tableIn+`,"filter":"v != 7"`+brief))
 		m.create(named("stream", `"source":{"topic":"in"}`+brief))
@@ -336,7 +336,7 @@ func TestReaderStopsATrim(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := querytest.Bus(t, []string{`{"id":1}`})
 			slow := &slowTrims{Bus: b, goOn: make(chan struct{})}
-			m := startManager(t, b, "one", withRetention(b, bus.Retention{}, nil), func(c *manage.ManagerConfig) { c.Docs = slow })
+			m := startManager(t, b, "one", withRetention(b, bus.Retention{}), func(c *manage.ManagerConfig) { c.Docs = slow })
 			m.create(named("w", writer+`,"results":{"ttl":"5s"}`))
 			b.SetTime(60_000)
 			settle()

@@ -348,7 +348,7 @@ func TestRebuiltRowsAreTrimmed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{})
-		m := startManager(t, b, "one", withRetention(b, bus.Retention{TTLMs: 10_000}, nil))
+		m := startManager(t, b, "one", withRetention(b, bus.Retention{TTLMs: 10_000}))
 		record := func(i int) string { return fmt.Sprintf(`{"a":%d}`, i) }
 		m.create(`{"name":"q","source":{"topic":"in"},"select":{"a":"a"}}`)
 		feed(t, b, 1, 6, record)

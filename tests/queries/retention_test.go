@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/manage"
@@ -20,9 +19,9 @@ import (
 	"leat/queries/stored/checkpoint"
 )
 
-// withRetention makes a manager enforce retention. short is the number of bytes that the disk lacks.
-func withRetention(b *fakebus.Bus, results bus.Retention, short func() int64) func(*manage.ManagerConfig) {
-	return func(c *manage.ManagerConfig) { c.Storage, c.Results = b.Storage(short), results }
+// withRetention makes a manager enforce retention.
+func withRetention(b *fakebus.Bus, results bus.Retention) func(*manage.ManagerConfig) {
+	return func(c *manage.ManagerConfig) { c.Storage, c.Results = b.Storage(), results }
 }
 
 // feed appends records to the source, one batch a second, and has them processed.
@@ -50,7 +49,7 @@ func TestResultsAreBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{})
-		node := withRetention(b, bus.Retention{MaxBytes: 1000}, nil)
+		node := withRetention(b, bus.Retention{MaxBytes: 1000})
 		m := startManager(t, b, "one", node)
 		plain := `{"name":%q,"source":{"topic":"in"},"select":{"a":"1 / a"}%s}`
 		m.create(fmt.Sprintf(plain, "q", `,"results":{"ttl":"10s","max_bytes":0}`))
@@ -104,7 +103,7 @@ func TestSinksLoseNoTrimmedRow(t *testing.T) {
 			return fakebus.Pass
 		})
 		own := func(c *manage.ManagerConfig) { c.Sinks = sinks }
-		bound := withRetention(b, bus.Retention{MaxBytes: 1}, nil)
+		bound := withRetention(b, bus.Retention{MaxBytes: 1})
 		m := startManager(t, b, "one", own, bound)
 		m.create(`{"name":"q","source":{"topic":"in"},"sink":{"topic":"out"}}`)
 		record := func(i int) string { return fmt.Sprintf(`{"a":%d}`, i) }
@@ -130,55 +129,6 @@ func TestSinksLoseNoTrimmedRow(t *testing.T) {
 		}
 		if len(got) != 80 {
 			t.Errorf("%d of 80 rows", len(got))
-		}
-		m.stop()
-	})
-}
-
-// TestResultsAreTrimmedWhenTheDiskIsFull: results that a sink has already written are trimmed, oldest first across all
-// queries. Other results stay, and so does the latest row of every group.
-func TestResultsAreTrimmedWhenTheDiskIsFull(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b := querytest.Bus(t, []string{})
-		var short atomic.Int64
-		sinks := b.Sinks()
-		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Sinks = sinks }, withRetention(b, bus.Retention{}, short.Load))
-		text := strings.Repeat("x", 30_000)
-		record := func(i int) string { return fmt.Sprintf(`{"t":%d,"k":"%d","text":%q}`, i, i%3, text) }
-		m.create(`{"name":"old","source":{"topic":"in","until":"end"},"sink":{"topic":"o1"}}`)
-		m.create(`{"name":"first","source":{"topic":"in"},"sink":{"topic":"o2"}}`)
-		m.create(`{"name":"own","source":{"topic":"in"}}`)
-		feed(t, b, 0, 50, record)
-		m.create(`{"name":"second","source":{"topic":"in","start":"latest"},"sink":{"topic":"o3"}}`)
-		m.create(`{"name":"q","source":{"topic":"in","event_time":"t"},"group_by":["k"],"window":{"tumbling":1},"aggregate":{"n":"count()","text":"max(text)"},"sink":{"topic":"o4"}}`)
-		feed(t, b, 50, 100, record)
-		for i := range 5 {
-			wantFirst(t, b, output.Results.Topic(fmt.Sprint(i+1)), 0, 0)
-		}
-		before := []string{m.view(-1, `"0"`), m.view(-1, `"1"`), m.view(-1, `"2"`)}
-		short.Store(1_200_000)
-		time.Sleep(251 * time.Millisecond) // one round of the trimmer
-		synctest.Wait()
-		short.Store(0)
-		wantFirst(t, b, output.Results.Topic("2"), 36, 46)
-		wantFirst(t, b, output.Results.Topic("4"), 0, 0)
-		short.Store(1 << 40)
-		time.Sleep(3 * time.Second) // three attempts to free space
-		synctest.Wait()
-		wantFirst(t, b, output.Results.Topic("2"), 100, 100)
-		wantFirst(t, b, output.Results.Topic("3"), 0, 0)
-		wantFirst(t, b, output.Results.Topic("4"), 50, 50)
-		wantFirst(t, b, output.Results.Topic("5"), 80, 99)
-		for i, want := range before {
-			if got := m.view(-1, fmt.Sprintf("%q", fmt.Sprint(i))); got != want || !strings.Contains(got, "xxx") {
-				t.Errorf("group %d: got %.60s, want %.60s", i, got, want)
-			}
-		}
-		m.must(m.Changes.Delete)
-		if _, ok := b.Topic(output.View.Topic("5")); ok {
-			t.Error("the copy for the view outlives its query")
 		}
 		m.stop()
 	})
@@ -210,7 +160,7 @@ func TestUnfinishedRoundIsNotTrimmed(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := querytest.Bus(t, []string{})
-			m := startManager(t, b, "one", withRetention(b, bus.Retention{}, nil))
+			m := startManager(t, b, "one", withRetention(b, bus.Retention{}))
 			defer m.stop()
 			m.create(`{"name":"q","source":{"topic":"in"},"results":{"ttl":"1m"},` + rest + `}`)
 			feed(t, b, 1, 11, func(i int) string { return fmt.Sprintf(`{"a":%d}`, i) })

@@ -402,7 +402,7 @@ func TestFilesWaitForTheStore(t *testing.T) {
 		if err := os.WriteFile(string(l), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		m := l.start(t, b, withRetention(b, bus.Retention{TTLMs: 1000}, nil))
+		m := l.start(t, b, withRetention(b, bus.Retention{TTLMs: 1000}))
 		defer m.stop()
 		m.create(toFiles(`}`, `,"every":"1s"`))
 		b.Pass(time.Minute.Milliseconds())

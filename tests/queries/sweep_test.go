@@ -104,7 +104,7 @@ func inBubble(t *testing.T, to keyedTarget, test func(s *swept)) {
 func (s *swept) start(b *fakebus.Bus) {
 	s.owners++
 	s.managed = startManager(s.t, b, fmt.Sprint(s.owners), s.option, func(c *manage.ManagerConfig) {
-		c.Spaces, c.Sinks, c.Storage = &fakebus.Spaces{}, b.Sinks(), b.Storage(nil)
+		c.Spaces, c.Sinks, c.Storage = &fakebus.Spaces{}, b.Sinks(), b.Storage()
 	})
 }
 

@@ -33,7 +33,7 @@ func TestViewsWithEverNewKeys(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			record := func(i int) string { return fmt.Sprintf(`{"t":%d,"k":%d}`, i*1000, i) }
 			b := querytest.Bus(t, []string{record(0)})
-			m := startManager(t, b, "one", withRetention(b, bus.Retention{}, nil))
+			m := startManager(t, b, "one", withRetention(b, bus.Retention{}))
 			defer m.stop()
 			m.create(named("q", members+`,"results":{"ttl":"10s"}`))
 			feed(t, b, 1, 40, record)

@@ -6,14 +6,10 @@ import (
 )
 
 // Storage implements retention.Storage. It is safe for concurrent use.
-type Storage struct {
-	bus   *Bus
-	short func() int64
-}
+type Storage struct{ bus *Bus }
 
-// Storage returns the storage of the bus. short returns how many bytes are missing; nil if there
-// are always enough.
-func (b *Bus) Storage(short func() int64) *Storage { return &Storage{bus: b, short: short} }
+// Storage returns the storage of the bus.
+func (b *Bus) Storage() *Storage { return &Storage{bus: b} }
 
 // Due implements retention.Storage.
 func (s *Storage) Due(topic string, p int32, keep bus.Retention) (log.Offset, error) {
@@ -40,29 +36,4 @@ func (s *Storage) Due(topic string, p int32, keep bus.Retention) (log.Offset, er
 		before = max(before, kept)
 	}
 	return before, nil
-}
-
-// Shortage implements retention.Storage.
-func (s *Storage) Shortage() int64 {
-	if s.short == nil {
-		return 0
-	}
-	return s.short()
-}
-
-// Reclaim implements retention.Storage.
-func (s *Storage) Reclaim(shard uint64) error {
-	s.bus.mu.Lock()
-	defer s.bus.mu.Unlock()
-	for _, t := range s.bus.topics {
-		for _, p := range t.parts {
-			if t.shard != shard {
-				continue
-			}
-			if _, err := p.DropTrimmed(p.First()); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -1,4 +1,5 @@
-// Package retention trims the logs of queries, by their age and size and when the disk is almost full.
+// Package retention trims the logs of queries, by the limits of age and size that the user has set. A lack of disk
+// space deletes nothing.
 package retention
 
 import (
@@ -28,16 +29,11 @@ import (
 // trimEvery is the interval at which the retention of results is enforced.
 const trimEvery = 250 * time.Millisecond
 
-// Storage is the disk space for the logs of queries. Errors are faults.
+// Storage applies a retention to the logs of queries. Errors are faults.
 type Storage interface {
 	// Due returns the offset before which records may be deleted under a policy, by log time; the
 	// first offset if all are kept.
 	Due(topic string, p int32, keep bus.Retention) (log.Offset, error)
-	// Shortage returns how many bytes should be freed before the node runs out of disk space; 0
-	// if there is enough.
-	Shortage() int64
-	// Reclaim deletes the files of trimmed records without delay.
-	Reclaim(shard uint64) error
 }
 
 // Config has what a Trimmer needs. Spaces may be nil if no query writes to a namespace, and so may Pins.
@@ -64,16 +60,12 @@ type Config struct {
 // may arrive late, because bounds only move forward.
 type Trimmer struct {
 	Config
-	lastFreed time.Time // the time of the last attempt to free space
-	// futile remembers, by ID of the version, how many rows the last attempt to free space would have dropped if it gave
-	// up because the view needed most of them. The next attempt waits until there are twice as many.
-	futile map[string]log.Offset
 	fences map[string]fence // by ID of the version: the last one after which the catalogue was up to date
 }
 
 // New returns a trimmer. It does nothing before Run is called.
 func New(c Config) *Trimmer {
-	return &Trimmer{Config: c, futile: map[string]log.Offset{}, fences: map[string]fence{}}
+	return &Trimmer{Config: c, fences: map[string]fence{}}
 }
 
 // Run trims until ctx ends.
@@ -87,19 +79,14 @@ func (t *Trimmer) Run(ctx context.Context) {
 	})
 }
 
-// round enforces the retention of all queries, and then frees space if the disk is almost full. An error of one query
-// does not affect the others.
+// round enforces the retention of all queries. An error of one query does not affect the others.
 func (t *Trimmer) round(ctx context.Context) error {
 	var failed []error
-	list := t.led()
-	for _, q := range list {
+	for _, q := range t.led() {
 		if keep := t.policy(q); keep.TTLMs > 0 || keep.MaxBytes > 0 || q.Parsed.DropLatest != nil {
 			failed = append(failed, t.enforce(ctx, q, keep))
 		}
 		failed = append(failed, t.forgetEarlier(ctx, q))
-	}
-	if short := t.Storage.Shortage(); short > 0 && t.Clock.Now().Sub(t.lastFreed) >= freeSpaceEvery {
-		failed = append(failed, t.freeSpace(ctx, list, short))
 	}
 	return errors.Join(failed...)
 }
@@ -140,7 +127,7 @@ func (t *Trimmer) enforce(ctx context.Context, q *catalogue.Query, keep bus.Rete
 				due, err = t.Storage.Due(of.Topic(v.ID), 0, left)
 			}
 			if err == nil && t.leadsVersion(v) {
-				err = t.trim(ctx, v, of, due, false)
+				err = t.trim(ctx, v, of, due)
 			}
 			if err != nil && fault.KindOf(err) != fault.NotFound { // NotFound: the log is not open yet, or deleted
 				return fmt.Errorf("trim the %s of query %q: %w", of, q.Name, err)
@@ -194,11 +181,10 @@ func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
 	})
 }
 
-// trim drops the rows of a log before an offset, except those that a sink has yet to write. If mustFree is true, it
-// does nothing if the view needs most of these rows.
-func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, before log.Offset, mustFree bool) error {
+// trim drops the rows of a log before an offset, except those that a sink has yet to write.
+func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, before log.Offset) error {
 	topic := of.Topic(q.ID)
-	taken, _, err := t.writtenBySink(q, of)
+	taken, err := t.writtenBySink(q, of)
 	if err != nil {
 		return err
 	}
@@ -216,7 +202,7 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 		if unread, txn.Fence, err = t.neededByReaders(ctx, q); err != nil || unread <= p.First {
 			return err
 		}
-		whole, err := t.endOfRounds(q, mustFree)
+		whole, err := t.endOfRounds(q)
 		if before = min(before, unread, whole); err != nil || before < least {
 			return err
 		}
@@ -233,12 +219,8 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 		return nil
 	}
 	if of == output.Results && q.Parsed.Rows.HasView() && q.Role != catalogue.Replaced { // other logs have no view
-		options := view.TrimOptions{MustFree: mustFree, Overdue: !mustFree && t.overdue(q, p.First), Fence: txn.Fence}
-		if err := t.Views.Trim(ctx, q, p, before, options); !errors.Is(err, view.ErrManyRows) {
-			return unlessFenced(err)
-		}
-		t.futile[q.ID] = before - p.First
-		return nil
+		options := view.TrimOptions{Overdue: t.overdue(q, p.First), Fence: txn.Fence}
+		return unlessFenced(t.Views.Trim(ctx, q, p, before, options))
 	}
 	txn.Trims = []bus.Trim{{Topic: topic, Before: before}}
 	_, err = t.Docs.Transact(ctx, txn)
@@ -255,11 +237,11 @@ func (t *Trimmer) hasUnwantedCopy(q *catalogue.Query) bool {
 }
 
 // endOfRounds returns the end of the last whole round in the results of a version; MaxInt64 if it has no rounds.
-// The rounds of a plain stream do not count, because it ends none during a backlog. Unless space must be freed, the
-// result is also before the rows that are newer than a pinned moment.
-func (t *Trimmer) endOfRounds(q *catalogue.Query, mustFree bool) (end log.Offset, err error) {
+// The rounds of a plain stream do not count, because it ends none during a backlog. The result is also before the
+// rows that are newer than a pinned moment.
+func (t *Trimmer) endOfRounds(q *catalogue.Query) (end log.Offset, err error) {
 	end = math.MaxInt64
-	if t.Pins != nil && !mustFree {
+	if t.Pins != nil {
 		if pinned := t.Pins.Pinned(q.ID); len(pinned) > 0 {
 			end, err = t.Topics.OffsetAtTime(output.Results.Topic(q.ID), 0, pinned[0])
 		}
@@ -306,11 +288,11 @@ func (t *Trimmer) overdue(q *catalogue.Query, first log.Offset) bool {
 
 // writtenBySink returns the offset before which the sink of a log has durably written all rows. Without a sink it
 // returns MaxInt64.
-func (t *Trimmer) writtenBySink(q *catalogue.Query, of output.Log) (before log.Offset, hasSink bool, err error) {
+func (t *Trimmer) writtenBySink(q *catalogue.Query, of output.Log) (before log.Offset, err error) {
 	i := slices.IndexFunc(q.Sinks, func(s sink.Sink) bool { return s.Log == of })
 	if i < 0 {
-		return math.MaxInt64, false, nil
+		return math.MaxInt64, nil
 	}
 	p, _, err := sink.LoadProgress(t.Docs, t.Spaces, q.Shard, q.ID, q.Sinks[i])
-	return p.Done, true, err // later rows may have to be written again
+	return p.Done, err // later rows may have to be written again
 }

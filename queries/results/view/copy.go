@@ -58,8 +58,6 @@ type TrimOptions struct {
 	// Overdue makes Trim drop even a few rows. Otherwise it does nothing until it can drop at least an eighth of the
 	// log, and at least as many rows as the last copy has.
 	Overdue bool
-	// MustFree makes Trim fail with ErrManyRows if the copy would grow by more than half of the dropped rows.
-	MustFree bool
 	// Fence, if it is set, makes Trim do nothing unless the document of the Copy has its version.
 	Fence *bus.Fence
 }
@@ -80,9 +78,6 @@ func StopTrims(ctx context.Context, topics bus.Topics, docs bus.Documents, shard
 		}
 	}
 }
-
-// ErrManyRows means that a trim would free too little, because the view needs most of the rows.
-var ErrManyRows = errors.New("the view needs most of the rows")
 
 // Trim drops the results of a query before an offset, after copying those that its view still needs. p is the present
 // extent of the result log.
@@ -110,22 +105,13 @@ func (v *Views) Trim(ctx context.Context, q *catalogue.Query, p bus.Partition, b
 	if before = min(before, rows.Offset); before <= have.Results {
 		return rows.Close()
 	}
-	if o.MustFree && count(rows.needed(before)) > copied+(before-p.First)/2 {
-		err = ErrManyRows
-	} else if err = output.Open(ctx, v.config.Topics, output.View.Topic(q.ID), q.Shard); err == nil {
+	if err = output.Open(ctx, v.config.Topics, output.View.Topic(q.ID), q.Shard); err == nil {
 		err = w.addAll(ctx, rows.needed(before))
 	}
 	if err := cmp.Or(rows.Close(), err); err != nil {
 		return err
 	}
 	return w.finish(ctx, before)
-}
-
-func count(records iter.Seq[record]) (n log.Offset) {
-	for range records {
-		n++
-	}
-	return n
 }
 
 // copyWriter writes a new copy to the view topic, after the previous one.

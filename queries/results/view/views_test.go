@@ -3,7 +3,6 @@ package view
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -282,17 +281,6 @@ func TestWarmingYieldsToABacklog(t *testing.T) {
 			t.Errorf("%d records were read", n)
 		}
 		r.now = r.now.Add(afterFailure)
-	}
-}
-
-// TestTrimMustFree: a trim for disk space writes nothing if the view needs most of the rows.
-func TestTrimMustFree(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, finalSpec, false)
-	r.write(100, 10_000)
-	err := r.Views.Trim(t.Context(), r.query, r.extent(output.Results), 100, TrimOptions{MustFree: true})
-	if !errors.Is(err, ErrManyRows) || r.extent(output.View).Next > 0 {
-		t.Errorf("got %v", err)
 	}
 }
 

@@ -180,7 +180,7 @@ func (t *Writer) Store(ctx context.Context, next Progress, letters log.Block) er
 		}
 		txn.Appends = nil
 	}
-	txn.Small = txn.Appends == nil // on a full disk, only delivered results can be trimmed
+	txn.Small = txn.Appends == nil // on a full disk too, because a limit trims only delivered results
 	if err := t.Config.SaveDoc(ctx, txn, sink.ProgressKey(t.ID, t.Sink.Log), &t.version, next); err != nil {
 		return fmt.Errorf("write the progress of a sink: %w", err)
 	}
