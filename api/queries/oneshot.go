@@ -12,6 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/adhoc/oneshot"
 	"leat/queries/node/workload"
+	"leat/queries/output"
 )
 
 // oneshotBytes is the approximate amount of memory that one source of a one-shot query may use. Reading the source
@@ -119,12 +120,14 @@ func (h *Once) Query(req *transport.Request) (a Found, err error) {
 	if q == nil {
 		return a, problems.Fault()
 	}
-	r, err := h.readRange(req, &q.Source, "/source")
-	if err != nil {
-		return a, err
-	}
-	found, err := runTask(h.tasks, req, func(ctx context.Context) (oneshot.QueryRows, error) {
-		return q.Run(ctx, h.node, r, h.limits())
+	found, err := output.RetryTrimmed(func() (none oneshot.QueryRows, _ error) {
+		r, err := h.readRange(req, &q.Source, "/source")
+		if err != nil {
+			return none, err
+		}
+		return runTask(h.tasks, req, func(ctx context.Context) (oneshot.QueryRows, error) {
+			return q.Run(ctx, h.node, r, h.limits())
+		})
 	})
 	return Found{
 		Rows: transport.NotNil(found.Rows), Aggregates: transport.NotNil(found.Aggregates),
@@ -168,15 +171,17 @@ func (h *Once) Join(req *transport.Request) (a Joined, err error) {
 	if j == nil {
 		return a, problems.Fault()
 	}
-	var ranges [2]oneshot.Range
-	if ranges[0], err = h.readRange(req, &j.Left, "/left"); err != nil {
-		return a, err
-	}
-	if ranges[1], err = h.readRange(req, &j.Right, "/right"); err != nil {
-		return a, err
-	}
-	found, err := runTask(h.tasks, req, func(ctx context.Context) (oneshot.Joined, error) {
-		return j.Run(ctx, h.node, ranges, h.limits())
+	found, err := output.RetryTrimmed(func() (none oneshot.Joined, err error) {
+		var ranges [2]oneshot.Range
+		if ranges[0], err = h.readRange(req, &j.Left, "/left"); err != nil {
+			return none, err
+		}
+		if ranges[1], err = h.readRange(req, &j.Right, "/right"); err != nil {
+			return none, err
+		}
+		return runTask(h.tasks, req, func(ctx context.Context) (oneshot.Joined, error) {
+			return j.Run(ctx, h.node, ranges, h.limits())
+		})
 	})
 	return Joined{
 		Rows: transport.NotNil(found.Rows), Next: JoinedOffsets{found.Next[0], found.Next[1]},

@@ -19,7 +19,7 @@ import (
 // startSources returns the first checkpoint of a plan, and its readers without any operators.
 func startSources(t *testing.T, topics bus.Topics, p *plan.Plan) (*checkpoint.Checkpoint, *input.Sources) {
 	t.Helper()
-	saved, err := input.FirstCheckpoint(topics, p, p.Sources[0].Cuts)
+	saved, err := input.FirstCheckpoint(topics, p, p.Sources[0].Cuts, false)
 	if err != nil {
 		t.Fatal(err)
 	}

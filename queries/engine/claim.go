@@ -28,7 +28,8 @@ import (
 //
 //  1. A job restores no state and processes no record before its claim is durable.
 //  2. All decisions on where to read are part of the claim: the start of a new query, new partitions, deleted records,
-//     and tables that are read again. So they are durable before any result depends on them.
+//     and tables that are read again. So they are durable before any result depends on them. Only a start that floats
+//     may still move, see beginning.go.
 //  3. A query that has completed is not claimed, and its checkpoint is not written.
 
 // maxClaims is the maximum number of attempts that a job makes to claim its query.
@@ -42,10 +43,11 @@ type claimer struct {
 	eventTime  *eventtime.Tracker
 	handover   *handover
 	finder     *moments.Finder
-	origin     json.RawMessage // what the plan was compiled from, see Config.Origin
-	skips      bool            // skip records that were deleted unread
-	once       bool            // the topics may drop records once they are read
-	transient  bool            // no job continues from this job's checkpoints
+	origin     json.RawMessage        // what the plan was compiled from, see Config.Origin
+	rebuilds   *checkpoint.Checkpoint // see Config.Rebuilds
+	skips      bool                   // skip records that were deleted unread
+	once       bool                   // the topics may drop records once they are read
+	transient  bool                   // no job continues from this job's checkpoints
 
 	deletions []log.Offset // by reader: how far compaction has removed deletions; nil without tables
 	catchUp   cuts.CatchUp // the initial value of Job.catchUp
@@ -73,10 +75,12 @@ func (c *claimer) try(ctx context.Context) error {
 		if now, err = c.eventTime.FixedNow(ctx); err != nil {
 			return err
 		}
-		c.store.Saved, err = input.FirstCheckpoint(c.flow.topics, c.flow.plan, !c.transient)
+		c.store.Saved, err = input.FirstCheckpoint(c.flow.topics, c.flow.plan, !c.transient, c.transient && !c.once)
 		c.store.Saved.Now = now
 		if err == nil && c.handover.isActive() {
 			err = c.handover.inheritStart(&c.store.Saved)
+		} else if err == nil && c.rebuilds != nil {
+			anchorReplacement(&c.store.Saved, c.rebuilds)
 		}
 		c.eventTime.Guide(ctx, &c.store.Saved)
 	}
@@ -198,7 +202,7 @@ func skipDeleted(c *checkpoint.Checkpoint, of *plan.Plan, topics bus.Topics) err
 			skipDeletedSince(c.Deferred, i, number, list[number].Offset, p.First)
 			if lost := p.Deleted(list[number].Offset); lost > 0 {
 				c.Warnings = withWarning(c.Warnings, checkpoint.MissedWarning(lost, topic, number, list[number].Offset))
-				list[number].Offset = p.First
+				list[number].Offset, list[number].Floating = p.First, nil
 			}
 		}
 		c.Sources[i].Partitions = list

@@ -57,6 +57,8 @@ type Predecessor struct {
 	LastCut func() *moments.Cut
 	// SameTime means that both plans wait for the watermark of the same event times.
 	SameTime bool
+	// AllowLoss means that the user accepts a state that lacks deleted records.
+	AllowLoss bool
 	// IsHalting reports whether the predecessor has been asked to halt.
 	IsHalting func() bool
 	// Reached is called on the job's goroutine at the end of each pass. It must not block.
@@ -150,7 +152,11 @@ func (h *handover) inheritStart(first *checkpoint.Checkpoint) error {
 			}
 			at.Offset, at.From = start, start
 		}
+		if err := h.limitFloating(first, &old, i, was); err != nil {
+			return err
+		}
 	}
+	anchorReplacement(first, &old)
 	return nil
 }
 

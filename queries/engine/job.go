@@ -23,6 +23,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/source/mirrors"
 	"leat/queries/spec"
+	"leat/queries/stored/checkpoint"
 	"leat/queries/stored/moments"
 )
 
@@ -88,6 +89,8 @@ type Config struct {
 	Meter Meter
 	// Predecessor is set if the job takes over from another version of the query, see handover.go.
 	Predecessor *Predecessor
+	// Rebuilds is the checkpoint of the version that a new job will replace without a handover; nil if there is none.
+	Rebuilds *checkpoint.Checkpoint
 	// Halt is closed to make the job commit all that it can emit, and end with ErrHalted. A job with a Predecessor first
 	// takes over. It may be nil.
 	Halt <-chan struct{}
@@ -140,6 +143,7 @@ type Job struct {
 	changes       changes
 	alignment     alignment
 	warnings      warnings
+	beginning     beginning
 	status        status
 	deferral      deferral
 	pace          pacer

@@ -248,8 +248,7 @@ func TestFencedByAnotherOwner(t *testing.T) {
 	}
 }
 
-// TestRecordsRemovedUnderAQuery: what retention took away before it was read is an
-// error, not a gap.
+// TestRecordsRemovedUnderAQuery: a query that has committed no record begins with those that are left.
 func TestRecordsRemovedUnderAQuery(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"t":1}`, `{"t":2}`, `{"t":3}`})
@@ -262,14 +261,14 @@ func TestRecordsRemovedUnderAQuery(t *testing.T) {
 		return fakebus.Pass
 	})
 	config := trialConfig(b, querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","until":"end"}}`), Options{})
-	_, err := RunTrial(t.Context(), config, func(err error) bool {
+	trial, err := RunTrial(t.Context(), config, func(err error) bool {
 		if err := b.Trim("in", 0, 2); err != nil {
 			t.Error(err)
 		}
 		return errors.Is(err, fakebus.ErrKilled)
 	})
-	if fault.KindOf(err) != fault.OutOfRange {
-		t.Errorf("got %v", err)
+	if err != nil || trial.Rows.In != 1 {
+		t.Errorf("got %+v, %v", trial.Rows, err)
 	}
 }
 
@@ -327,7 +326,7 @@ func TestSelfJoinBegins(t *testing.T) {
 	for _, member := range []string{`"until":"end"`, `"start":"latest"`} {
 		source := `{"topic":"in",` + member + `}`
 		p := querytest.Plan(t, b, `{"name":"q","join":{"on":[["k","k"]],"window":{"tumbling":10},"left":`+source+`,"right":`+source+`}}`)
-		first, err := input.FirstCheckpoint(busyTopics{b}, p, false)
+		first, err := input.FirstCheckpoint(busyTopics{b}, p, false, false)
 		if err != nil {
 			t.Fatal(err)
 		}

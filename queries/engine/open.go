@@ -84,6 +84,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.state.Open(&built, j.flow.crew, j.options.forState(j.plan))
 	j.flow.setSources(&built, saved, j.claimer.deletions, j.feeds)
 	j.catchUp.SetReaders(j.flow.sources.Readers)
+	j.beginning.unread = j.store.Saved.HasReadNothing() && !j.handover.isActive()
 	j.processor.reset()
 	j.eventTime.Open(j.flow.sources, &built)
 	j.epoch = epochoutput.NewOutput(saved.Rows, j.flow.graph.Steps(), j.plan.IsOnce())

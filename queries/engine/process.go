@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 
@@ -31,6 +32,7 @@ type processor struct {
 	commits       *committer
 	handover      *handover
 	outage        *outage
+	beginning     *beginning
 	transient     bool       // no job continues from this job's checkpoints
 	random        *rand.Rand // picks partitions at random; if nil, they are read by watermark
 
@@ -75,6 +77,13 @@ func (p *processor) pick() ([]int, error) {
 
 // process passes some batches of each source to the operators, and adds their output to the epoch.
 func (p *processor) process(ctx context.Context, sources []int) error {
+	moved, err := p.beginning.beforeRead()
+	if err == nil {
+		err = p.noteStarts(moved)
+	}
+	if err != nil {
+		return err
+	}
 	p.workers.readAhead.start()
 	if err := p.meter.noteInput(); err != nil {
 		return err
@@ -83,11 +92,51 @@ func (p *processor) process(ctx context.Context, sources []int) error {
 	if p.workers.areReadingAhead() {
 		sources = sources[:1]
 	}
-	if err := p.workers.run(ctx, sources, p.quotaFor(len(sources))); err != nil {
+	if err = p.workers.run(ctx, sources, p.quotaFor(len(sources))); err != nil {
+		err = p.passDeletedStarts(sources)
+	}
+	if errors.Is(err, errStartDeleted) {
+		return err
+	} else if err != nil {
 		return cmp.Or(p.saveBeforeLoss(ctx, sources), err)
 	}
 	p.outage.noteStep(sources)
 	return p.takeAll(ctx, sources)
+}
+
+// passDeletedStarts moves the starts whose deletion has failed workers. It returns the failure that remains.
+func (p *processor) passDeletedStarts(sources []int) error {
+	workers := p.workers.list[:len(sources)]
+	var moved []int
+	for _, w := range workers {
+		if fault.KindOf(w.err) != fault.OutOfRange || p.recomputation.active {
+			continue
+		}
+		r := p.flow.lanes[w.source]
+		if !slices.Contains(moved, w.source) {
+			moved = append(moved, p.beginning.afterLoss(r)...)
+		}
+		switch {
+		case slices.Contains(moved, w.source):
+			w.err = nil
+		case !p.transient && !p.handover.isActive() && p.beginning.movesAfterRestart(r, &p.store.Saved):
+			return errStartDeleted
+		}
+	}
+	if err := p.noteStarts(moved); err != nil {
+		return err
+	}
+	return failureOf(workers)
+}
+
+// noteStarts adds the new starts of some partitions to the epoch.
+func (p *processor) noteStarts(moved []int) error {
+	for _, source := range moved {
+		if err := p.noteRead(source); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readNext processes a few batches of one partition. The caller is responsible for advancing the watermark and ending
@@ -145,6 +194,11 @@ func (p *processor) take(ctx context.Context, source int, o *epochoutput.Buffer)
 	}
 	p.changes.pending = p.changes.pending || o.MayHaveUsedRows()
 	p.recomputation.takeOutput(o)
+	return p.noteRead(source)
+}
+
+// noteRead adds the offset of a partition to the epoch, which has the output of all records before it.
+func (p *processor) noteRead(source int) error {
 	if p.flow.sources.MarkProcessed(source) { // also if the reader has only skipped hidden records
 		p.epoch.Counted = true
 		p.catchUp.NoteRead()

@@ -79,6 +79,7 @@ func (j *Job) connectProgress(c *Config) {
 		flow: &j.flow, epoch: &j.epoch, store: j.store, state: j.state, origin: c.Origin, transient: c.Transient,
 		stop: context.Background(),
 	}
+	j.beginning = beginning{flow: &j.flow, warnings: &j.warnings, once: c.ReadOnce}
 	j.pace = pacer{flow: &j.flow, epoch: &j.epoch, keyed: &j.state.Keyed, deferral: &j.deferral}
 	j.turn = turn{turns: c.Turns, clock: c.Clock, flow: &j.flow, pace: &j.pace}
 	j.recomputation = recomputation{epoch: &j.epoch, deferral: &j.deferral, warnings: &j.warnings, status: &j.status}
@@ -89,6 +90,7 @@ func (j *Job) connectCommits(c *Config) {
 	j.claimer = claimer{
 		flow: &j.flow, store: j.store, topicWatch: &j.topicWatch, eventTime: j.eventTime, finder: c.Moments,
 		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, handover: &j.handover,
+		rebuilds: c.Rebuilds,
 	}
 	j.sealer = sealer{
 		flow: &j.flow, epoch: &j.epoch, store: j.store, limits: &j.state.Limits, catchUp: &j.catchUp,
@@ -121,6 +123,7 @@ func (j *Job) connectProcessing(c *Config) {
 		flow: &j.flow, epoch: &j.epoch, store: j.store, keyed: keyed, limits: limits, catchUp: &j.catchUp,
 		changes: &j.changes, workers: &j.workers, meter: &j.meter, turn: &j.turn, recomputation: &j.recomputation,
 		commits: &j.commits, transient: c.Transient, handover: &j.handover, outage: &j.outage,
+		beginning: &j.beginning,
 	}
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.processor.random = rand.New(rand.NewPCG(seed, seed))

@@ -102,6 +102,40 @@ type Reader interface {
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 }
 
+// Partitions describes partitions. Errors are faults.
+type Partitions interface {
+	Partition(topic string, p int32) (bus.Partition, error)
+}
+
+// ReadRemaining is like Reader.Read, but passes the records that have been deleted since the caller chose from. at is
+// the offset from which the frames count.
+func ReadRemaining(
+	topics Partitions, records Reader, topic string, p int32, from log.Offset, maxBytes int, buf []byte,
+) (frames log.Frames, at log.Offset, err error) {
+	for {
+		if frames, err = records.Read(topic, p, from, maxBytes, buf); fault.KindOf(err) != fault.OutOfRange {
+			return frames, from, err
+		}
+		now, unknown := topics.Partition(topic, p)
+		if unknown != nil || now.First <= from {
+			return frames, from, err
+		}
+		from = now.First
+	}
+}
+
+// RetryTrimmed calls a function that chooses its offsets and reads them, and has no other effect. It calls it again, a
+// few times, if the records are deleted in between.
+func RetryTrimmed[T any](read func() (T, error)) (T, error) {
+	const maxAttempts = 4
+	for attempt := 1; ; attempt++ {
+		result, err := read()
+		if fault.KindOf(err) != fault.OutOfRange || attempt == maxAttempts {
+			return result, err
+		}
+	}
+}
+
 // TimeAt returns the append time of the first record of a partition from an offset on.
 func TimeAt(topics Reader, topic string, p int32, offset log.Offset) (ms int64, ok bool) {
 	r, ok := RecordAt(topics, topic, p, offset)

@@ -131,6 +131,14 @@ func (p *Plan) StatefulNodes() []statecompat.StatefulNode {
 	return nodes
 }
 
+// StateSpan returns how far event time must advance past a record of a source until the state no longer depends on it.
+// bounded is false if the state may depend on it for ever, which only joins of streams rule out.
+func (p *Plan) StateSpan(of *Source) (spanMs int64, bounded bool) {
+	mayKeepRows := func(n statecompat.StatefulNode) bool { return !strings.HasPrefix(n.ID, "join") }
+	_, spanMs = p.Waits()
+	return spanMs, !of.Table && !of.Static && !slices.ContainsFunc(p.StatefulNodes(), mayKeepRows)
+}
+
 // StateNumbers returns the numbers that identify the stateful operators in the state log.
 func (p *Plan) StateNumbers() (numbers []int, _ error) {
 	nodes, err := p.statefulNodes()

@@ -22,6 +22,7 @@ type markKeeper struct {
 // standing is a source partition in a checkpoint.
 type standing struct {
 	Offset  int    `json:"offset"`
+	From    int    `json:"from"`
 	Stop    *int   `json:"stop"`
 	Highest *int64 `json:"max_time"`
 	Idle    *struct {

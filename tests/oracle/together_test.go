@@ -404,7 +404,7 @@ func (p *progress) add(checkpoint []byte) {
 		for number, at := range of.Partitions {
 			if number == len(p.last[source]) {
 				p.starts[source][number] = at.Offset
-				p.last[source] = append(p.last[source], standing{Offset: at.Offset})
+				p.last[source] = append(p.last[source], standing{Offset: at.Offset, From: at.From})
 			}
 			before := p.last[source][number]
 			if at.Idle != nil && (before.Idle == nil || *before.Idle != *at.Idle) {
@@ -412,6 +412,11 @@ func (p *progress) add(checkpoint []byte) {
 			}
 			if saved.Generation > p.generation && at.Offset > before.Offset {
 				p.deleted = append(p.deleted, hole{source, number, before.Offset, at.Offset})
+			} else if at.From > before.From {
+				if before.Offset != before.From {
+					p.err = fmt.Errorf("the start of partition %d has moved after it was read", number)
+				}
+				p.deleted = append(p.deleted, hole{source, number, before.Offset, at.From})
 			}
 			p.last[source][number] = at
 		}

@@ -122,6 +122,7 @@ func TestTroubleWithoutASource(t *testing.T) {
 		"paused before its first record": func(s *staleScene, leaders *leadership) {
 			leaders.move("a node that does not run it")
 			synctest.Wait()
+			s.check(s.bus.Trim("in", 1, 1)) // so the query finds its topic empty, and has read all there is
 			s.check(s.nodes[0].Changes.Restart(s.Context(), "q"))
 			time.AfterFunc(time.Second, func() { leaders.move("one") })
 			s.pause("q")

@@ -352,7 +352,7 @@ func TestQueriesOutlastTheStore(t *testing.T) {
 		c.Admin.Retry("POST", "/queries", fmt.Sprintf(countPerMinute, "again"))
 		c.await("/queries/again", `"state":"running"`, lost)
 		c.Admin.Retry("POST", "/broker/delete-before", `{"topic":"events","partition":1,"before_offset":1100}`)
-		c.await("/queries/again", `"state":"failed"`, "were deleted before the query read them")
+		c.await("/queries/again", `"state":"running"`, `"out":19`) // it had yet to begin with that partition
 	})
 }
 

@@ -250,14 +250,14 @@ func (s *scan) read(ctx context.Context, topics bus.Topics, p int32, from, end l
 	var buf []byte
 	for from < end && limit > 0 && s.hold(max(len(buf), min(int(end-from)*recordBytes, readAtATime))) &&
 		ctx.Err() == nil {
-		frames, err := topics.Read(s.request.Topic, p, from, readAtATime, buf)
+		frames, at, err := output.ReadRemaining(topics, topics, s.request.Topic, p, from, readAtATime, buf)
 		if err != nil {
 			return fmt.Errorf("read %s/%d: %w", s.request.Topic, p, err)
 		}
 		if frames.Empty() {
 			return nil
 		}
-		buf = frames.Bytes()
+		from, buf = at, frames.Bytes()
 		var records []log.Record
 		cursor := frames.Records(from)
 		for limit > 0 && from < end {

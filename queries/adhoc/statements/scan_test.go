@@ -287,6 +287,20 @@ func TestFirstScanStartsOverAfterADeletion(t *testing.T) {
 	n.want(`SELECT at::date FROM t ORDER BY t.at LIMIT 1`, "2026-01-02")
 }
 
+// TestScanBeginsWithWhatIsLeft: retention removes a record after the statement has chosen its offsets.
+func TestScanBeginsWithWhatIsLeft(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE a (x int); CREATE TABLE b (x int); INSERT INTO a VALUES (0); INSERT INTO b VALUES (1), (2)`,
+		"INSERT 0 2")
+	n.bus.before.Store(new(func(topic string) {
+		if topic == "b" {
+			_ = n.bus.Trim("b", 0, 1)
+		}
+	}))
+	n.want(`SELECT x FROM a UNION ALL SELECT x FROM b`, "0; 2")
+}
+
 // TestScanByIndex: a scan of a table with a key keeps no rows in memory, and names the real offset of a bad one. If the
 // index cannot follow the records, the rows are still right.
 func TestScanByIndex(t *testing.T) {

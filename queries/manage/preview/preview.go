@@ -22,6 +22,7 @@ import (
 	"leat/queries/node/statebudget"
 	"leat/queries/node/supervisor"
 	"leat/queries/node/workload"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
 	"leat/queries/results/writers"
@@ -106,6 +107,10 @@ func (pv *Previewer) Preview(ctx context.Context, body []byte, records, limit in
 }
 
 func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, limit int) (Result, error) {
+	return output.RetryTrimmed(func() (Result, error) { return pv.attempt(ctx, draft, records, limit) })
+}
+
+func (pv *Previewer) attempt(ctx context.Context, draft spec.Draft, records, limit int) (Result, error) {
 	names := pv.config.Changes.PlanNames(ctx)
 	compiled, _, problems := names.CompileDraft(ctx, draft)
 	if len(problems) > 0 {

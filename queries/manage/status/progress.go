@@ -56,7 +56,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *che
 	}
 	s.Partitions = r.partitions(plan.SourcesOf(q.Parsed), saved, withAges)
 	if q.Paused && !saved.Completed {
-		s.Warnings = append(slices.Clip(s.Warnings), r.deletedRecordWarnings(s.Partitions)...)
+		s.Warnings = append(slices.Clip(s.Warnings), r.deletedRecordWarnings(s.Partitions, saved)...)
 	}
 	if q.Parsed.MayCombineRows() && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.futureWatermarkWarnings(q, s.Partitions)...)
@@ -99,11 +99,18 @@ func (r *progressReader) logBytes(q *catalogue.Query, queryLog output.Log) (byte
 }
 
 // deletedRecordWarnings warns about unread records that were deleted while the query was paused.
-func (r *progressReader) deletedRecordWarnings(partitions []PartitionStatus) (warnings spec.Warnings) {
-	for _, p := range partitions {
+func (r *progressReader) deletedRecordWarnings(
+	partitions []PartitionStatus, saved *checkpoint.Checkpoint,
+) (warnings spec.Warnings) {
+	var progress []checkpoint.PartitionProgress // indexed like partitions
+	for _, source := range saved.Sources {
+		progress = append(progress, source.Partitions...)
+	}
+	for i, p := range partitions {
 		now, err := r.topics.Partition(p.Topic, p.Partition)
 		lost := now.Deleted(log.Offset(p.Offset))
-		if err == nil && p.Lag > 0 && lost > 0 && len(warnings) < engine.MaxWarnings {
+		if err == nil && p.Lag > 0 && lost > 0 && !saved.MayBeginAt(&progress[i], now.First) &&
+			len(warnings) < engine.MaxWarnings {
 			warnings = append(warnings, fmt.Sprintf("%d records of topic %q, partition %d, were deleted before the query "+
 				"read them: it will fail when it is resumed; pause and resume it once more to continue without them",
 				lost, p.Topic, p.Partition))

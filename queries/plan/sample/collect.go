@@ -72,7 +72,7 @@ type collection struct {
 
 // read reads a partition once, and takes up to most records. It returns the offset after the last one.
 func (c *collection) read(p int32, from log.Offset, maxBytes, most int) (next log.Offset) {
-	frames, err := c.readFrames(p, from, maxBytes)
+	frames, err := c.readFrames(p, &from, maxBytes)
 	if err != nil {
 		return from
 	}
@@ -104,12 +104,13 @@ func (c *collection) hasRoom(size int) bool {
 	return c.bytes < maxSampleBytes && c.memory.ReserveSpare(c.bytes+size)
 }
 
-// readFrames reads a partition. If the sample waits for its memory, it reserves that for the records too.
-func (c *collection) readFrames(p int32, from log.Offset, maxBytes int) (log.Frames, error) {
+// readFrames reads a partition. If the sample waits for its memory, it reserves that for the records too. It
+// moves from past records that have just been deleted.
+func (c *collection) readFrames(p int32, from *log.Offset, maxBytes int) (log.Frames, error) {
 	read := func() (log.Frames, error) {
 		defer c.memory.BeginRead()()
-		frames, err := c.records.Read(c.topic, p, from, maxBytes, c.buf)
-		c.buf = frames.Bytes()
+		frames, at, err := output.ReadRemaining(c.topics, c.records, c.topic, p, *from, maxBytes, c.buf)
+		*from, c.buf = at, frames.Bytes()
 		return frames, err
 	}
 	frames, err := read()
@@ -118,7 +119,7 @@ func (c *collection) readFrames(p int32, from log.Offset, maxBytes int) (log.Fra
 	}
 	need := c.bytes + frames.SizeBytes()
 	if need > forecastBytes && c.bytes <= forecastBytes { // otherwise many samples could each get a part, and wait
-		cursor := frames.Records(from)
+		cursor := frames.Records(*from)
 		r, _ := cursor.Next()
 		need = max(need, min(c.expected*(recordBytes+len(r.Value)), maxSampleBytes+frames.SizeBytes()))
 	}

@@ -68,7 +68,7 @@ func (r *Reader) Lookup(ctx context.Context, t Table, m *Moment) (rows Found, fo
 	if err != nil || !exists {
 		return rows, false, err
 	}
-	frozen, ends := &frozenTopic{topic, partitions}, t.Ends
+	frozen, ends := &frozenTopic{Topic: topic, partitions: partitions}, t.Ends
 	if t.Kind == sqltable.Source {
 		cut, err := r.cutOf(m, partitions[0].Shard, topic.Source())
 		at := cut.Topics[topic.ID]

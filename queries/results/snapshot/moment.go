@@ -61,7 +61,7 @@ func (m *Moment) Fix(ctx context.Context, kept *Kept) (err error) {
 func (m *Moment) Ends(ctx context.Context, topic bus.Topic) (ends []log.Offset, _ error) {
 	partitions, err := partitionsOf(m.config.Topics, topic)
 	if err == nil {
-		err = m.end(ctx, &frozenTopic{topic, partitions})
+		err = m.end(ctx, &frozenTopic{Topic: topic, partitions: partitions})
 	}
 	for _, at := range partitions {
 		ends = append(ends, at.Next)

@@ -59,7 +59,7 @@ func (r *Reader) freezeAtEnds(t Table) (*frozenTopic, error) {
 	if err != nil {
 		return nil, err
 	}
-	frozen := &frozenTopic{topic, partitions}
+	frozen := &frozenTopic{Topic: topic, partitions: partitions}
 	return frozen, frozen.endAt(t.Ends)
 }
 

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
+	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/node/workload"
@@ -35,6 +37,9 @@ type topics struct {
 type frozenTopic struct {
 	bus.Topic
 	partitions []bus.Partition
+	// firsts has, by partition, the first offset after a read has found older records deleted; 0 before that. It is nil
+	// if the run must not begin later than in partitions.
+	firsts []atomic.Int64
 }
 
 // endAt moves the ends of the partitions in ends back to the given offsets. It fails if compaction has passed such an
@@ -137,7 +142,11 @@ func (t *topics) freeze(ctx context.Context, s *plan.Source, m *Moment, sourceEn
 	if err != nil {
 		return err
 	}
-	frozen := &frozenTopic{topic, partitions}
+	frozen := &frozenTopic{Topic: topic, partitions: partitions}
+	// The deleted records of a view or a source may have been replaced by others, which the run would not read.
+	if !topic.Internal && !topic.Owned && (m == nil || !m.patience.Past) {
+		frozen.firsts = make([]atomic.Int64, len(partitions))
+	}
 	t.frozen[s.Topic] = frozen
 	if end, ok := sourceEnds[s.Topic]; ok {
 		return frozen.endAt(map[int32]log.Offset{0: end})
@@ -243,9 +252,25 @@ func (t *topics) Gaps(topic string, p int32) (bus.Gaps, error) {
 // stored returns a partition of the log as it was when the run began.
 func (t *topics) stored(topic string, p int32) (bus.Partition, error) {
 	if f := t.frozen[topic]; f != nil && int(p) < len(f.partitions) {
-		return f.partitions[p], nil
+		at := f.partitions[p]
+		if f.firsts != nil {
+			at.First = max(at.First, log.Offset(f.firsts[p].Load()))
+		}
+		return at, nil
 	}
 	return t.TopicReader.Partition(topic, p)
+}
+
+// noteTrim lets a run that has yet to read a partition begin with the records that are left. If none of its records is
+// left, the table may have been truncated, and the statement has to start over.
+func (t *topics) noteTrim(topic string, p int32) {
+	f := t.frozen[topic]
+	if f == nil || int(p) >= len(f.firsts) {
+		return
+	}
+	if now, err := t.TopicReader.Partition(topic, p); err == nil && !now.Compacted && now.First < f.partitions[p].Next {
+		f.firsts[p].Store(int64(now.First))
+	}
 }
 
 // Read implements bus.TopicReader.
@@ -275,6 +300,9 @@ func (t *topics) readCommitted(topic string, p int32, from log.Offset, maxBytes 
 func (t *topics) reader(topic string, p int32) readFunc {
 	return func(from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 		frames, err := t.TopicReader.Read(topic, p, from, maxBytes, buf)
+		if fault.KindOf(err) == fault.OutOfRange {
+			t.noteTrim(topic, p)
+		}
 		if began, _ := t.stored(topic, p); err == nil && began.Compacted {
 			// Compaction may have removed a record that is replaced only after the end of the snapshot, or the tombstone of a
 			// row that the run has already read.

@@ -3,12 +3,10 @@ package sweep
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"leat/dataflow"
 	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/plan/statecompat"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
@@ -35,7 +33,7 @@ func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses LossL
 			if read.Topic != source.Topic || i >= len(saved.Sources) {
 				continue
 			}
-			loss := l.unreadOf(source.Topic, saved.Sources[i])
+			loss := l.unreadOf(source.Topic, &saved, saved.Sources[i])
 			if loss == "" && (keepsHistory || l.stateNeeds(p, next.Handover, &source, &saved)) {
 				loss = l.lostOf(&source, saved.Sources[i])
 			}
@@ -67,13 +65,13 @@ func (l Losses) overwrittenOf(name string, read checkpoint.SourceProgress) strin
 }
 
 // unreadOf says that records of a topic are gone which a version has yet to read, or returns "".
-func (l Losses) unreadOf(name string, read checkpoint.SourceProgress) string {
+func (l Losses) unreadOf(name string, saved *checkpoint.Checkpoint, read checkpoint.SourceProgress) string {
 	if topic, _ := l.Topics.Topic(name); topic.ID != read.TopicID {
 		return recreated(name)
 	}
 	for number, progress := range read.Partitions {
 		if at, err := l.Topics.Partition(name, int32(number)); err == nil && progress.Offset >= 0 &&
-			at.Deleted(progress.Offset) > 0 {
+			at.Deleted(progress.Offset) > 0 && !saved.MayBeginAt(&progress, at.First) {
 			return fmt.Sprintf("records of topic %q were deleted before the query read them", name)
 		}
 	}
@@ -84,13 +82,11 @@ func (l Losses) unreadOf(name string, read checkpoint.SourceProgress) string {
 // not if it consists of joins whose watermark has released them. Their event times are taken to be no later than the
 // append time of the oldest remaining record.
 func (l Losses) stateNeeds(p *plan.Plan, h *catalogue.Handover, source *plan.Source, at *checkpoint.Checkpoint) bool {
-	nodes := p.StatefulNodes()
-	if len(nodes) == 0 {
+	if len(p.StatefulNodes()) == 0 {
 		return false
 	}
-	mayKeepRows := func(n statecompat.StatefulNode) bool { return !strings.HasPrefix(n.ID, "join") }
-	_, spanMs := p.Waits()
-	if !h.SameTime || source.Table || source.Static || slices.ContainsFunc(nodes, mayKeepRows) {
+	spanMs, bounded := p.StateSpan(source)
+	if !h.SameTime || !bounded {
 		return true
 	}
 	topic, _ := l.Topics.Topic(source.Topic)

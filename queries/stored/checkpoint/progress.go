@@ -26,6 +26,10 @@ type PartitionProgress struct {
 	Stop    *log.Offset `json:"stop,omitempty"`     // end of a bounded run
 	Highest *int64      `json:"max_time,omitempty"` // highest event time, absent before the first
 	Idle    *IdleMarker `json:"idle,omitempty"`     // absent if it never was
+	// Floating is present while the query has read nothing of the partition, and begins with whatever record is then
+	// the oldest. Records before this offset may be deleted meanwhile, see Checkpoint.MayBeginAt. Releases up to 0.8 do
+	// not write it.
+	Floating *log.Offset `json:"floating_until,omitempty"`
 	// Guided means that only idle markers move the watermark, see eventtime.Writers.
 	Guided bool `json:"guided,omitempty"`
 	// AheadSince is the result of operators.EventTime.AheadSince; absent for MinTime.
@@ -34,6 +38,15 @@ type PartitionProgress struct {
 	Emitted *log.Offset `json:"emitted,omitempty"`
 	// Again is the offset up to which the partition of a table is being read again; absent if it is not.
 	Again *log.Offset `json:"again_until,omitempty"`
+}
+
+// HasReadNothing reports whether the query has read no record, and does not continue another version.
+func (c *Checkpoint) HasReadNothing() bool { return c.Rows.In == 0 && c.TookOver == nil }
+
+// MayBeginAt reports whether the query may begin at a later offset of one of its partitions without having missed a
+// record. That is so if it has read nothing at all, or if the records before first are older than its first read.
+func (c *Checkpoint) MayBeginAt(p *PartitionProgress, first log.Offset) bool {
+	return p.Floating != nil && (c.HasReadNothing() || first <= *p.Floating)
 }
 
 // Finished reports whether a bounded run has read the whole partition.

@@ -8,6 +8,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/log/tiered"
+	"leat/queries/output"
 	"leat/queries/spec/sqltable"
 	"leat/queries/stored/summaries"
 )
@@ -73,7 +74,7 @@ func (c *Catalog) recordAt(t bus.Topic, p bus.Partition, from log.Offset) (value
 	if from >= p.Next {
 		return nil, false, nil
 	}
-	frames, err := c.config.Topics.Read(t.Name, p.Partition, from, 1, nil)
+	frames, from, err := output.ReadRemaining(c.config.Topics, c.config.Topics, t.Name, p.Partition, from, 1, nil)
 	records := frames.Records(from)
 	r, ok := records.Next()
 	return r.Value, ok, err

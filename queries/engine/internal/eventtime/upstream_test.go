@@ -51,7 +51,7 @@ func withUpstream(t *testing.T, w Writer, guided bool, test func(r *upstreamRig)
 	synctest.Test(t, func(t *testing.T) {
 		r := &upstreamRig{t: t, bus: querytest.Bus(t, nil, nil), writer: w}
 		p := querytest.Plan(t, r.bus, `{"name":"q","source":{"topic":"in","event_time":"t"},"group_by":["k"],"window":{"tumbling":10},"aggregate":{"n":"count()"}}`)
-		saved, err := input.FirstCheckpoint(r.bus, p, false)
+		saved, err := input.FirstCheckpoint(r.bus, p, false, false)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,7 @@ func TestFinishedReaderReleasesChunk(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"v":1}`, `{"v":2}`})
 	p := querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","until":"end"}}`)
-	saved, err := FirstCheckpoint(b, p, true)
+	saved, err := FirstCheckpoint(b, p, true, false)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -54,6 +54,11 @@ type Reader struct {
 	// the future. It is MinTime if the latest record's event time is not too far ahead.
 	aheadSince dataflow.Time
 
+	// from is PartitionProgress.From, and start the offset at which the job began or to which the start has moved.
+	// floating is PartitionProgress.Floating, and counts only while Next is start.
+	from, start log.Offset
+	floating    *log.Offset
+
 	// RereadUntil is nonzero while a table's partition is being reread from the start (see PlanRereads). It is the offset
 	// that r had reached before the reread, and at which the reread ends.
 	RereadUntil log.Offset

@@ -34,7 +34,7 @@ func NewSources(p *plan.Plan, times []*operators.EventTime, saved *checkpoint.Ch
 }
 
 func (s *Sources) add(r *Reader, at checkpoint.PartitionProgress) {
-	r.Marker = at.Idle
+	r.Marker, r.from, r.start, r.floating = at.Idle, at.From, at.Offset, at.Floating
 	if at.Again != nil {
 		r.RereadUntil = *at.Again
 	}
@@ -138,6 +138,7 @@ func (s *Sources) Record(cp *checkpoint.Checkpoint, topics bus.Topics, hasUnemit
 			if (r.Limit >= 0 || r.Handover != nil) && r.Source.UntilEnd && r.Stop >= 0 {
 				list[p].Stop = new(r.Stop)
 			}
+			r.recordStart(&list[p])
 			list[p].NoteEmitted(hasUnemitted)
 			list[p].Offset, list[p].Idle, list[p].Guided = r.processed, r.Marker, r.Guided
 			t := int64(r.highest)

@@ -14,7 +14,11 @@ import (
 //
 // If atCuts is true, inputs that are read from cut to cut (plan.Source.Cuts) get no stop offset yet. Package cuts sets
 // their stop offsets later, when the job first reaches a consistent cut.
-func FirstCheckpoint(topics bus.Topics, p *plan.Plan, atCuts bool) (checkpoint.Checkpoint, error) {
+//
+// A partition floats if it is read from its oldest record, or if anyStart is true. The results of another query never
+// float, because they are kept until they are read. If there is nothing to read, the query has read all there is, and
+// nothing floats.
+func FirstCheckpoint(topics bus.Topics, p *plan.Plan, atCuts, anyStart bool) (checkpoint.Checkpoint, error) {
 	c := checkpoint.Checkpoint{Query: p.Name}
 	found := map[string]foundTopic{}
 	for i := range p.Sources {
@@ -36,7 +40,27 @@ func FirstCheckpoint(topics bus.Topics, p *plan.Plan, atCuts bool) (checkpoint.C
 		}
 		c.Sources = append(c.Sources, s)
 	}
+	for i, s := range c.Sources {
+		for number, at := range found[p.Sources[i].Topic].partitions {
+			if start := s.Partitions[number].From; p.Sources[i].Writer == nil && (anyStart || start == at.First) {
+				s.Partitions[number].Floating = &at.Next
+			}
+		}
+	}
+	hasRecords := func(at checkpoint.PartitionProgress) bool { return at.Floating != nil && *at.Floating > at.From }
+	if !c.HasPartition(hasRecords) {
+		for _, s := range c.Sources {
+			Anchor(s.Partitions)
+		}
+	}
 	return c, nil
+}
+
+// Anchor fixes the start of some partitions in a first checkpoint.
+func Anchor(partitions []checkpoint.PartitionProgress) {
+	for i := range partitions {
+		partitions[i].Floating = nil
+	}
 }
 
 // foundTopic is a snapshot of a topic's offsets, taken when the query starts. Both sides of a self-join use the same

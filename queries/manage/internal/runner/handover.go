@@ -197,7 +197,7 @@ func (u *Runner) describePredecessor(v *catalogue.Query, h *handover) (*engine.P
 	backfills, err := u.backfillsOfWriters(versions[at-1], v)
 	return &engine.Predecessor{
 		ID: versions[at-1].ID, OwnStart: v.Handover.OwnStart, SameTime: v.Handover.SameTime, Backfills: backfills,
-		Counterparts: v.Handover.Counterparts, NewTables: v.Handover.NewTables,
+		Counterparts: v.Handover.Counterparts, NewTables: v.Handover.NewTables, AllowLoss: v.Handover.AllowLoss,
 		LastCut: func() *moments.Cut {
 			if r := u.Find(versions[at-1].ID); r != nil {
 				return r.handover.lastCut.Load()

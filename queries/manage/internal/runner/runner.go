@@ -305,6 +305,9 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 	if config.Predecessor, err = u.predecessorOf(r, &saved); err != nil {
 		return err
 	}
+	if config.Rebuilds, err = u.rebuiltBy(r, &saved); err != nil {
+		return err
+	}
 	config.SkipDeleted = failed.Deleted && failed.Resumes < r.query.Resumes
 	config.Report, config.Read, config.Yields = u.reporter(r), r.read, func() bool { return !r.current.Load() }
 	// If the query was edited while it had unsaved state, first recompute that state with the old spec.
@@ -314,6 +317,22 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 		}
 	}
 	return engine.NewJob(config).Run(r.Context())
+}
+
+// rebuiltBy returns engine.Config.Rebuilds for a job of r that starts from saved.
+func (u *Runner) rebuiltBy(r *Run, saved *checkpoint.Checkpoint) (*checkpoint.Checkpoint, error) {
+	if saved.Generation > 0 || r.query.Role != catalogue.Building || r.query.Handover != nil {
+		return nil, nil
+	}
+	current, err := u.catalogue.Find(r.query.Name)
+	if err == nil {
+		err = u.topics.Barrier(r.Context(), current.Shard)
+	}
+	if err != nil {
+		return nil, err
+	}
+	old, _, err := checkpoint.Load(u.docs, current.Shard, current.ID)
+	return &old, err
 }
 
 // jobConfig returns the parts of a job's configuration that do not depend on a Run.
