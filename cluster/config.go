@@ -88,8 +88,8 @@ type Config struct {
 	// bytes of memory plus the group's name.
 	MaxGroups int
 	// CheckpointEvery is how often the node makes its state durable in the background, 2 s by default. It limits how
-	// many entries have to be applied again at a start; it does not affect durability. While many partitions change,
-	// the interval is up to five times as long.
+	// many entries have to be applied again at a start; it does not affect durability. A shard that has applied 64 MiB
+	// gets a checkpoint earlier. While many partitions change, the interval is up to five times as long instead.
 	CheckpointEvery time.Duration
 	// CompareEvery is the interval at which the leader of a shard proposes a comparison of the replicas, and at which the
 	// leader of the metadata shard compares the topics with the stored partitions. It is 30 s by default.

@@ -214,6 +214,7 @@ func (n *Node) newMachine(shard, replica uint64, repairer fsm.Repairer, payloads
 		Repairer: repairer, Unpacker: n.config.Unpacker,
 		Throttle: host.CopyRate(n.config.CopyRate).Throttle,
 		Payloads: payloads, Memory: n.config.Memory, ChangeBytes: n.buffers.Limit,
+		AskCheckpoint: n.maintenance.AskCheckpoint,
 	})
 }
 

@@ -199,3 +199,19 @@ func testStartReadsAppliedPayloadsOnce(t *testing.T) {
 		t.Error("the records differ")
 	}
 }
+
+// TestBurstGetsACheckpoint: the entries that a start has to apply again are limited in size, and not only in time.
+func TestBurstGetsACheckpoint(t *testing.T) { virtual(t, testBurstGetsACheckpoint) }
+func testBurstGetsACheckpoint(t *testing.T) {
+	testenv.Slow(t)
+	r, ctx := start(t, Config{Dir: t.TempDir(), CheckpointEvery: time.Hour}), within(t, testenv.Patience)
+	_, err := r.CreateTopic(ctx, "orders", 1)
+	must(t, err)
+	store := r.shards.Get(firstDataShard).Store
+	created, large := store.Applied(), block(string(make([]byte, 512<<10)))
+	for range 130 {
+		_, err := r.Append(ctx, bus.Append{Topic: "orders", Block: large})
+		must(t, err)
+	}
+	testenv.Eventually(t, "a checkpoint", func() bool { return store.Status().Checkpointed > created+100 })
+}

@@ -40,7 +40,12 @@ type Config struct {
 	Memory *memory.Budget
 	// ChangeBytes returns the present limit for the replaced values that are kept for watchers. nil = the default.
 	ChangeBytes func() int64
+	// AskCheckpoint is called by Update after each checkpointBytes of entries. It must not block, and may be nil.
+	AskCheckpoint func()
 }
+
+// checkpointBytes limits the entries that a start after a burst of writes has to apply again.
+const checkpointBytes = 64 << 20
 
 // Payloads are the payload files of the replica's raft log, see log.Payload.
 type Payloads interface {
@@ -82,6 +87,7 @@ type Machine struct {
 	digests     digests
 	unpacking   unpacking
 	throttle    func(io.Writer, <-chan struct{}, func() uint64) io.Writer
+	ask         func()        // Config.AskCheckpoint
 	taken       atomic.Uint64 // bytes of entries applied since Open
 	streamed    atomic.Uint64 // see Streamed
 	loaded      *loaded       // nil except between Load and Open; guarded by writer
@@ -99,6 +105,7 @@ func New(c Config) *Machine {
 		dir:      &directory{shard: c.Shard, path: c.Dir, fs: c.FS, segmentBytes: c.SegmentBytes, repairer: c.Repairer},
 		store:    newStore(c.Shard),
 		throttle: c.Throttle,
+		ask:      c.AskCheckpoint,
 	}
 	m.dir.exclusively, m.dir.unpacker = m.store.exclusively, c.Unpacker
 	m.store.meter.budget, m.store.changes.maxReplaced = c.Memory, c.ChangeBytes
@@ -130,6 +137,7 @@ func (m *Machine) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	last := entries[len(entries)-1].Index
 	m.store.applying.Store(last)
 	m.apply.ops = m.apply.ops[:0]
+	before := m.taken.Load()
 	for i := range entries {
 		m.taken.Add(uint64(len(entries[i].Cmd)))
 		answers, err := m.apply.entry(&entries[i])
@@ -145,6 +153,9 @@ func (m *Machine) Update(entries []sm.Entry) ([]sm.Entry, error) {
 		m.apply.ops = nil
 	}
 	m.store.publish(last)
+	if m.ask != nil && m.taken.Load()/checkpointBytes > before/checkpointBytes {
+		m.ask()
+	}
 	return entries, nil
 }
 

@@ -22,3 +22,8 @@ func (p *checkpointPace) next(syncs int64) bool {
 	p.syncsBefore, p.skipped = syncs, 0
 	return true
 }
+
+// early reports whether to write a checkpoint between the scheduled ones, which it does unless they are backing off.
+func (p *checkpointPace) early(syncs int64) bool {
+	return syncs-p.syncsBefore < syncsPerInterval && p.next(syncs)
+}

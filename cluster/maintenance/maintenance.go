@@ -40,6 +40,7 @@ const (
 // Tasks holds the background tasks of a node. Each task is a method that loops until its context ends, and the node
 // runs each in a separate goroutine.
 type Tasks struct {
+	asked   chan struct{} // see AskCheckpoint
 	config  Config
 	shards  *shards.Set
 	peers   *members.Peers
@@ -70,6 +71,7 @@ func New(
 	space *disk.Space, backlog *followeradmission.Backlog, raftLog *host.RaftLog,
 ) *Tasks {
 	return &Tasks{
+		asked:  make(chan struct{}, 1),
 		config: config, shards: set, peers: peers, router: forwarding, disk: space, backlog: backlog, raftLog: raftLog,
 	}
 }
@@ -85,7 +87,21 @@ func (m *Tasks) Run(ctx context.Context, onTick func()) error {
 			"otherwise the disk may have lost the last records", "file", torn)
 	}
 	var pace checkpointPace
-	for range tick.Every(ctx, m.config.CheckpointEvery) {
+	ticker := time.NewTicker(m.config.CheckpointEvery)
+	defer ticker.Stop()
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+			continue
+		case <-m.asked:
+			if pace.early(m.partitionSyncs()) {
+				if err := m.Checkpoint(); err != nil {
+					return err
+				}
+			}
+			continue
+		case <-ticker.C:
+		}
 		// Low disk space forces a checkpoint, because checkpoints delete obsolete files.
 		if pace.next(m.partitionSyncs()) || m.disk.Low() {
 			if err := m.Checkpoint(); err != nil {
@@ -109,6 +125,14 @@ func (m *Tasks) Run(ctx context.Context, onTick func()) error {
 		}
 	}
 	return m.Checkpoint()
+}
+
+// AskCheckpoint makes Run write a checkpoint before the scheduled one, if that is cheap. It never blocks.
+func (m *Tasks) AskCheckpoint() {
+	select {
+	case m.asked <- struct{}{}:
+	default:
+	}
 }
 
 // Checkpoint writes a checkpoint of every shard that has changed since its last one.
