@@ -11,9 +11,9 @@ import (
 
 func tokens(t testing.TB, text string) access.Tokens {
 	t.Helper()
-	tokens, warnings, err := access.Parse(text)
-	if err != nil || len(warnings) != 0 {
-		t.Fatalf("%v %q", err, warnings)
+	tokens, err := access.Parse(text)
+	if err != nil {
+		t.Fatal(err)
 	}
 	return tokens
 }

@@ -190,7 +190,7 @@ func TestMembers(t *testing.T) {
 // cluster, nor who leads it.
 func TestLimitedAdmin(t *testing.T) {
 	t.Parallel()
-	tokens, _, err := access.Parse("all:some@admin=app.")
+	tokens, err := access.Parse("all:some@admin=app.")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ func TestDescribeToken(t *testing.T) {
 	t.Parallel()
 	open := serve(t, nil)
 	open.want(200, `{"ok":true,"required":false,"grants":[{"scopes":["admin","produce","consume","kv","query","metrics"],"prefix":""}]}`, "GET", "/token", "")
-	tokens, _, err := access.Parse("secret@produce=app.+consume")
+	tokens, err := access.Parse("secret@produce=app.+consume")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -282,7 +282,7 @@ func TestDocumentList(t *testing.T) {
 // A token for some namespaces reaches no other.
 func TestDocumentScopes(t *testing.T) {
 	t.Parallel()
-	tokens, _, err := access.Parse("reader@kv=app:other@consume")
+	tokens, err := access.Parse("reader@kv=app:other@consume")
 	if err != nil {
 		t.Fatal(err)
 	}

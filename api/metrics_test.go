@@ -198,7 +198,7 @@ func TestMetricsCount(t *testing.T) {
 // may see them all.
 func TestMetricsScope(t *testing.T) {
 	t.Parallel()
-	tokens, _, err := access.Parse("all:reader@consume:some@admin=app.:shown@metrics")
+	tokens, err := access.Parse("all:reader@consume:some@admin=app.:shown@metrics")
 	if err != nil {
 		t.Fatal(err)
 	}

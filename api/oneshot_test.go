@@ -95,7 +95,7 @@ func TestOneShotErrors(t *testing.T) {
 // A token that may query some topics joins no others.
 func TestOneShotScopes(t *testing.T) {
 	t.Parallel()
-	tokens, _, err := access.Parse("root:some@query=app.:reader@consume")
+	tokens, err := access.Parse("root:some@query=app.:reader@consume")
 	if err != nil {
 		t.Fatal(err)
 	}

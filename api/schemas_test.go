@@ -227,7 +227,7 @@ func TestConfluentClients(t *testing.T) {
 // A token that is limited to topics sees and changes the schemas of those.
 func TestSchemaScopes(t *testing.T) {
 	t.Parallel()
-	tokens, _, err := access.Parse("root:admin@admin=or:prod@produce=orders:cons@consume=orders:kv@kv:query@query=pay")
+	tokens, err := access.Parse("root:admin@admin=or:prod@produce=orders:cons@consume=orders:kv@kv:query@query=pay")
 	if err != nil {
 		t.Fatal(err)
 	}

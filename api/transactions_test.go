@@ -57,7 +57,7 @@ func TestTransactionsOfAShardThatIsDown(t *testing.T) {
 
 func TestTransactionsOfOtherTokens(t *testing.T) {
 	t.Parallel()
-	tokens, _, err := access.Parse("own@admin=billing:other@admin=flights:writer@produce")
+	tokens, err := access.Parse("own@admin=billing:other@admin=flights:writer@produce")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -121,7 +121,7 @@ func TestRetentionChangesNothingElse(t *testing.T) {
 // Who administers some topics sets no policy for all.
 func TestTrimmingScopes(t *testing.T) {
 	t.Parallel()
-	tokens, _, err := access.Parse("some@admin=app.:reader@consume=app.")
+	tokens, err := access.Parse("some@admin=app.:reader@consume=app.")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,36 +17,50 @@ func TestParseTokens(t *testing.T) {
 		"a@producer": "unknown scope", "a@": "unknown scope", ":": "empty", "a:": "empty", "a:a": "same", "@admin": "empty", "a@admin+": "unknown scope",
 		"a@admin,b@consume": "a colon separates tokens", "a@metrics=app.": "for all topics",
 	} {
-		_, _, err := Parse(text)
+		_, err := Parse(text)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
 	}
-	_, _, err := Parse("s3cret@nope")
+	_, err := Parse("s3cret@nope")
 	if strings.Contains(fmt.Sprint(err), "s3cret") || !strings.Contains(fmt.Sprint(err), "admin, produce, consume, kv, query, metrics") {
 		t.Errorf("the message gives the token away, or does not name the scopes: %v", err)
 	}
-	parsed, warnings, err := Parse("token1@scope:token2")
-	if err != nil || len(warnings) != 1 || parsed.Empty() {
-		t.Errorf("%v %q", err, warnings)
+}
+
+// TestMalformedTokens: an entry that a deployment has failed to fill in grants nothing.
+func TestMalformedTokens(t *testing.T) {
+	t.Parallel()
+	for want, entries := range map[string][]string{
+		"placeholder": {
+			"${s3cret}", "$s3cret", "$$s3cret@admin", "$(s3cret)", "${s3cret:-x}", "$env:s3cret", "$1", "app-$TOKEN", "%s3cret%",
+			"!s3cret!", "{{ .Values.s3cret }}", "${{ secrets.s3cret }}", "<%= s3cret %>", "#{s3cret}", "((s3cret))", "{s3cret}",
+			"<s3cret>", "<no value>", "__s3cret__", "`cat s3cret`", "%(s3cret)s", "ADMIN_TOKEN", "SECRET@admin", "null", "None",
+			"undefined@read", "${s3cret}@user=a+read",
+		},
+		"not expanded after its @": {"s3cret@produce=${APP}", "s3cret@produce=$APP.+kv", "s3cret@user=%NAME%+read", "s3cret@$SCOPES"},
+		"empty prefix":             {"s3cret@produce=", "s3cret@admin=+kv=a", `s3cret@kv=""`},
+		"with a colon":             {"s3cret,b", "s3cret,b@read"},
+		"remove it":                {"Bearer s3cret"},
+		"unknown scope":            {"s3cret@scope"},
+	} {
+		for _, entry := range entries {
+			_, err := Parse("good:" + entry)
+			if text := fmt.Sprint(err); !strings.Contains(text, "token 2 ") || !strings.Contains(text, want) || strings.Contains(text, "s3cret") {
+				t.Errorf("%q: %v, want %q", entry, err, want)
+			}
+		}
 	}
-	if known, warnings, err := Parse("one,two"); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "separate tokens with a colon") || !accepts(known, "one,two") {
-		t.Errorf("tokens with a comma between them: %v %q", err, warnings)
-	}
-	if _, warnings, err := Parse("Bearer one"); err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "remove it") {
-		t.Errorf("a token with its scheme: %v %q", err, warnings)
-	}
-	if grants, ok := parsed.Find(Sent([]byte("Bearer token1"))); !ok || !grants.Allow(Admin, "x") {
-		t.Error("the placeholder scope is not everything")
-	}
-	if accepts(parsed, "token1@scope") {
-		t.Error("the scopes are taken for a part of the token")
+	for _, secret := range []string{"dev", "token1", "secret", "pa$word", "$3cr3t!", "50%off%", "a{b}c", "q7Zk+0/fT3xLw9Vb2A==", "AB12_CD34"} {
+		if tokens, err := Parse(secret); err != nil || !accepts(tokens, secret) {
+			t.Errorf("%q: %v", secret, err)
+		}
 	}
 }
 
 func TestCheckBind(t *testing.T) {
 	t.Parallel()
-	some, _, err := Parse("a")
+	some, err := Parse("a")
 	if err != nil {
 		t.Fatal(err)
 	}

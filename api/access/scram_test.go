@@ -16,7 +16,7 @@ import (
 
 func parse(t testing.TB, text string) Tokens {
 	t.Helper()
-	tokens, _, err := Parse(text)
+	tokens, err := Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func TestUserNames(t *testing.T) {
 		"s3cret@user=a+user=b+admin": "two user names", "s3cret%zz@user=a+admin": "%25", "x@user=%+admin": "%25",
 		"s3cret%0A@user=a+admin": "control", "x@user=a,s3cret+admin": "comma", "A:%41@user=a+admin": "same",
 	} {
-		if _, _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {
+		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"crypto/subtle"
 	"encoding/base64"
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 
@@ -69,43 +68,32 @@ type token struct {
 
 // Parse parses tokens in the form token1@scope+scope=prefix:token2:… The scopes admin, produce, consume, kv, query,
 // view and read apply to all topics or to those with the prefix; metrics has no prefix. A token without @ has all
-// scopes. The literal word "scope" also grants all scopes, with a warning. Errors and warnings name a token by its
-// position only.
+// scopes. An entry that is probably a mistake is an error, because it would grant more than was meant, or to anybody.
+// Errors name a token by its position only.
 //
 // The word user=NAME among the scopes gives a token a user name. The name and the token are then percent-encoded.
-func Parse(text string) (tokens Tokens, warnings []string, err error) {
+func Parse(text string) (tokens Tokens, err error) {
 	if text == "" {
-		return Tokens{}, nil, nil
+		return Tokens{}, nil
 	}
 	seen := make(map[Digest]bool)
 	for i, part := range strings.Split(text, ":") {
 		t, secret, err := parseToken(part, i+1)
 		if err != nil {
-			return Tokens{}, nil, err
+			return Tokens{}, err
 		}
 		if seen[t.digest] {
-			return Tokens{}, nil, invalid("token %d is the same as one before it", i+1)
+			return Tokens{}, invalid("token %d is the same as one before it", i+1)
 		}
 		seen[t.digest] = true
 		if t.user != "" {
 			if err := tokens.users.add(t, secret); err != nil {
-				return Tokens{}, nil, invalid("token %d cannot be used for SCRAM: %v", i+1, err)
+				return Tokens{}, invalid("token %d cannot be used for SCRAM: %v", i+1, err)
 			}
-		}
-		if strings.Contains(part, ",") {
-			warnings = append(warnings,
-				"token "+strconv.Itoa(i+1)+" contains a comma, and is read as one token; separate tokens with a colon")
-		}
-		if strings.HasPrefix(strings.ToLower(secret), "bearer ") {
-			warnings = append(warnings,
-				"token "+strconv.Itoa(i+1)+` begins with "Bearer", which belongs only in the Authorization header: remove it`)
-		}
-		if _, scopes, _ := strings.Cut(part, "@"); strings.Contains("+"+scopes+"+", "+scope+") {
-			warnings = append(warnings, "token "+strconv.Itoa(i+1)+` has the scope "scope", a placeholder: it may do everything`)
 		}
 		tokens.list = append(tokens.list, t)
 	}
-	return tokens, warnings, nil
+	return tokens, nil
 }
 
 // parseToken parses one entry of the list. secret is what clients send.
@@ -117,6 +105,12 @@ func parseToken(text string, position int) (t token, secret string, err error) {
 	if strings.ContainsFunc(text, unicode.IsControl) { // not allowed in an HTTP header
 		return token{}, "", invalid(
 			"token %d has a line end or another control character in it; there is a colon between tokens", position)
+	}
+	if err := checkSecret(secret, position); err != nil {
+		return token{}, "", err
+	}
+	if slices.ContainsFunc(strings.FieldsFunc(words, isWordEnd), unexpanded.MatchString) {
+		return token{}, "", invalid("token %d has a variable that was not expanded after its @: write its value", position)
 	}
 	t.grants = All()
 	if limited {
@@ -137,6 +131,22 @@ func parseToken(text string, position int) (t token, secret string, err error) {
 	return t, secret, nil
 }
 
+func isWordEnd(r rune) bool { return r == '+' || r == '=' }
+
+// checkSecret returns an error if the text before the @ of a token cannot be meant as a secret.
+func checkSecret(secret string, position int) error {
+	switch {
+	case isPlaceholder(secret):
+		return invalid("token %d is a variable that was not expanded, or another placeholder: replace it by a secret, "+
+			`such as the output of "openssl rand -hex 32"`, position)
+	case strings.Contains(secret, ","):
+		return invalid("token %d contains a comma: separate tokens with a colon, or choose a secret without a comma", position)
+	case strings.HasPrefix(strings.ToLower(secret), "bearer "):
+		return invalid(`token %d begins with "Bearer", which belongs only in the Authorization header: remove it`, position)
+	}
+	return nil
+}
+
 func parseGrants(scopes []string, position int) (Grants, error) {
 	var grants Grants
 	for _, part := range scopes {
@@ -147,13 +157,12 @@ func parseGrants(scopes []string, position int) (Grants, error) {
 		if limited && word == "metrics" {
 			return nil, invalid("token %d has a prefix for the scope metrics, which is for all topics", position)
 		}
-		if word == "scope" {
-			grants = append(grants, grant{scope: Any, prefix: prefix})
-			continue
-		}
 		i := slices.Index(scopeNames(), word)
 		if i < 0 { // the word may be a misplaced secret
 			return nil, invalid("token %d has an unknown scope; the scopes are %s", position, strings.Join(scopeNames(), ", "))
+		}
+		if limited && strings.Trim(prefix, ` "'`) == "" {
+			return nil, invalid(`token %d has an empty prefix: write the prefix, or remove the "=" to cover all topics`, position)
 		}
 		scope := Scope(1) << i
 		if scope == Admin {

@@ -96,7 +96,7 @@ func newRigWithReplays(t testing.TB, prepare func(*Server), replays retention.Re
 
 func parseTokens(t testing.TB, text string) access.Tokens {
 	t.Helper()
-	tokens, _, err := access.Parse(text)
+	tokens, err := access.Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}

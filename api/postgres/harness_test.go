@@ -42,7 +42,7 @@ func must[T any](value T, err error) T {
 }
 
 func tokensOf(text string) access.Tokens {
-	tokens, _, err := access.Parse(text)
+	tokens, err := access.Parse(text)
 	return must(tokens, err)
 }
 

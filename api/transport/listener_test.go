@@ -100,7 +100,7 @@ func TestRevokedAsItWrites(t *testing.T) {
 
 func tokens(t *testing.T, text string) access.Tokens {
 	t.Helper()
-	parsed, _, err := access.Parse(text)
+	parsed, err := access.Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -109,7 +109,7 @@ func TestClusterListensOnItsOwnAddress(t *testing.T) {
 		if s.Members, err = ParseNodes(c.nodes); err != nil {
 			t.Fatal(err)
 		}
-		if s.tokens, _, err = access.Parse(c.tokens); err != nil {
+		if s.tokens, err = access.Parse(c.tokens); err != nil {
 			t.Fatal(err)
 		}
 		if c.host != "" {

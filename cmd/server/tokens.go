@@ -2,12 +2,16 @@ package server
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"leat/api/access"
 	"leat/cmd/config"
 	"leat/internal/usertext"
 )
+
+// ayderTokens is the name that Ayder has for LEAT_TOKENS.
+const ayderTokens = "RF_BEARER_TOKENS"
 
 // readTokens reads the tokens from --tokens-file, or else from the environment, or else from the configuration file.
 // Without tokens it returns an error if other machines can reach the node.
@@ -18,14 +22,17 @@ func (c *Settings) readTokens(getenv func(string) string) (warnings []string, er
 	}
 	exposed, place := false, "LEAT_TOKENS"
 	if getenv(place) == "" {
-		place = "RF_BEARER_TOKENS"
+		place = ayderTokens
 	}
 	if set, inFile := c.File.Find(config.TokensKey); inFile && text == "" {
 		text, exposed, place = set.Value, c.File.Exposed, c.File.Place(set)
 	}
 	switch {
 	case c.TokensFile == "":
-		c.tokens, warnings, err = parseTokens(text, place)
+		if place == ayderTokens {
+			text, warnings = withoutPlaceholderScopes(text)
+		}
+		c.tokens, err = parseTokens(text, place)
 	case text != "":
 		err = twoTokenLists(place)
 	default:
@@ -55,21 +62,31 @@ func exposedTokens(file string) string {
 	return file + " holds tokens and everybody on this machine can read it; chmod o-r it"
 }
 
-// parseTokens parses a list of tokens. Errors and warnings begin with place, which says where the list is from.
-func parseTokens(text, place string) (access.Tokens, []string, error) {
-	tokens, warnings, err := access.Parse(tidyTokens(text))
+// parseTokens parses a list of tokens. Errors begin with place, which says where the list is from.
+func parseTokens(text, place string) (access.Tokens, error) {
+	tokens, err := access.Parse(tidyTokens(text))
 	if err != nil {
-		return access.Tokens{}, nil, config.Errorf("%s: %v", place, err)
+		return access.Tokens{}, config.Errorf("%s: %v", place, err)
 	}
-	for i := range warnings {
-		warnings[i] = place + ": " + warnings[i]
+	return tokens, nil
+}
+
+// withoutPlaceholderScopes translates TOKEN@scope, which is in Ayder's example and has all rights there.
+func withoutPlaceholderScopes(text string) (_ string, warnings []string) {
+	tokens := strings.Split(tidyTokens(text), ":")
+	for i := range tokens {
+		if secret, found := strings.CutSuffix(tokens[i], "@scope"); found {
+			tokens[i] = secret + "@admin"
+			warnings = append(warnings,
+				fmt.Sprintf(`%s: token %d has the scope "scope", a placeholder: it may do everything`, ayderTokens, i+1))
+		}
 	}
-	return tokens, warnings, nil
+	return strings.Join(tokens, ":"), warnings
 }
 
 // tokenText reads the tokens from the environment, where they have two names.
 func tokenText(getenv func(string) string) (string, error) {
-	own, known := getenv("LEAT_TOKENS"), getenv("RF_BEARER_TOKENS")
+	own, known := getenv("LEAT_TOKENS"), getenv(ayderTokens)
 	if own != "" && known != "" && own != known {
 		return "", config.Errorf("LEAT_TOKENS and RF_BEARER_TOKENS are both set and differ; unset one")
 	}

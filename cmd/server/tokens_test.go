@@ -123,14 +123,14 @@ func TestReloadTokensFile(t *testing.T) {
 	}
 }
 
-// TestSuspiciousTokens: a node starts with them and warns, but does not take new ones while it runs.
+// TestSuspiciousTokens: a node neither starts with them, nor takes them while it runs.
 func TestSuspiciousTokens(t *testing.T) {
 	t.Parallel()
 	const allScopes = "would be a token with all scopes"
 	for text, why := range map[string]string{
 		"tokens:\n  - boss":           allScopes,
-		"null":                        allScopes,
-		"<no value>":                  allScopes,
+		"null":                        "placeholder",
+		"<no value>":                  "placeholder",
 		"alice: s@consume":            allScopes,
 		"// owner: alice":             allScopes,
 		"s@consume=shop.# owner: bob": allScopes,
@@ -138,22 +138,41 @@ func TestSuspiciousTokens(t *testing.T) {
 		"a token for the operators":   allScopes,
 		"s@admin:#" + generated:       allScopes,
 		generated[:5]:                 allScopes,
+		"s@admin\nalice":              allScopes,
 		"${LEAT_ADMIN_TOKEN}@admin":   "not expanded",
 		"s@consume=":                  "empty prefix",
 		"s@consume=+produce=shop.":    "empty prefix",
 	} {
 		c := Settings{Host: "127.0.0.1", TokensFile: saveFile(t, filepath.Join(t.TempDir(), "tokens"), text)}
-		warnings, err := c.readTokens(noVariables)
-		if err != nil || len(warnings) == 0 || !strings.Contains(warnings[0], why) {
-			t.Errorf("%q at the start: %q, %v", text, warnings, err)
+		if _, err := c.readTokens(noVariables); err == nil || !strings.Contains(err.Error(), why) {
+			t.Errorf("%q at the start: %v", text, err)
 		}
-		next := []byte(generated + "\n" + text)
-		if _, _, err := parseTokensFile(c.TokensFile, next, c.tokensLoaded); err != nil {
-			t.Errorf("%q prevents the addition of a token: %v", text, err)
-		}
-		_, _, err = parseTokensFile(c.TokensFile, next, []byte(generated))
-		if err == nil || !strings.Contains(err.Error(), "line 2 has") || !strings.Contains(err.Error(), why) {
+		_, _, err := parseTokensFile(c.TokensFile, []byte(generated+"\n"+text), []byte(generated))
+		if err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%q in a reload: %v", text, err)
+		}
+	}
+}
+
+// TestPlacesOfTokens: each place accepts a plain token and refuses a variable. Only Ayder's has the scope "scope".
+func TestPlacesOfTokens(t *testing.T) {
+	t.Parallel()
+	for _, place := range []string{"LEAT_TOKENS", ayderTokens, "file", "configuration"} {
+		for text, accepted := range map[string]bool{
+			"dev": true, "'$ADMIN'": false, "dev@kv=": false, "dev@scope:b@read": place == ayderTokens,
+		} {
+			c := Settings{Host: "127.0.0.1"}
+			switch place {
+			case "file":
+				c.TokensFile = saveFile(t, filepath.Join(t.TempDir(), "tokens"), text)
+			case "configuration":
+				c.File.Settings = []config.Setting{{Key: config.TokensKey, Value: text}}
+			}
+			_, err := c.readTokens(func(name string) string { return map[string]string{place: text}[name] })
+			grants, _ := c.tokens.Find(sha256.Sum256([]byte("dev")))
+			if (err == nil) != accepted || grants.Have(access.Admin) != accepted {
+				t.Errorf("%q in %s: %v", text, place, err)
+			}
 		}
 	}
 }

@@ -1,7 +1,7 @@
 package server
 
 import (
-	"fmt"
+	"bytes"
 	"os"
 	"regexp"
 	"strings"
@@ -27,38 +27,35 @@ func readTokensFile(name string) ([]byte, error) {
 // parseTokensFile parses the text of --tokens-file, in which line ends separate tokens as colons do. There has to be at
 // least one token.
 //
-// A suspicious entry is refused, unless it is also in the text inUse; then it gets a warning. At the start both texts
-// are the same, because the file may be a Kubernetes Secret that was written for LEAT_TOKENS, which accepts it.
-func parseTokensFile(name string, text, inUse []byte) (access.Tokens, []string, error) {
-	tolerated := make(map[string]bool)
-	for _, e := range splitTokensFile(inUse) {
-		tolerated[e.text] = true
-	}
-	var list, warnings []string
-	for _, e := range splitTokensFile(text) {
-		at := fmt.Sprintf("--tokens-file: in %s, line %d has ", name, e.line)
-		switch suspicion := e.suspicion(); {
-		case e.hasComment():
-			return access.Tokens{}, nil, config.Errorf("%sa comment after a token; move it to a line of its own", at)
-		case suspicion == "":
-		case tolerated[e.text]:
-			warnings = append(warnings, at+suspicion)
-		default:
-			return access.Tokens{}, nil, config.Errorf("%s%s", at, suspicion)
+// Any word without scopes is a token with all scopes: also a key of YAML, a label, or a line that was cut off. So such
+// a token has to look generated. The exception is a file that has one plain word, like "dev", at the start of the node.
+// inUse is the text that the node runs with, or starts with.
+func parseTokensFile(name string, text, inUse []byte) (tokens access.Tokens, warnings []string, err error) {
+	entries := splitTokensFile(text)
+	var list []string
+	for _, e := range entries {
+		if e.hasComment() {
+			return tokens, nil, e.errorIn(name, "a comment after a token; move it to a line of its own")
 		}
 		list = append(list, e.text)
 	}
 	if len(list) == 0 {
-		return access.Tokens{}, nil, config.Errorf("--tokens-file: %s has no tokens", name)
+		return tokens, nil, config.Errorf("--tokens-file: %s has no tokens", name)
 	}
-	tokens, more, err := parseTokens(strings.Join(list, ":"), name)
-	if err != nil {
-		return access.Tokens{}, nil, err
+	if tokens, err = parseTokens(strings.Join(list, ":"), name); err != nil {
+		return tokens, nil, err
+	}
+	for _, e := range entries {
+		isOnlyWord := len(entries) == 1 && bytes.Equal(text, inUse) && plainToken.MatchString(usertext.Setting(e.text))
+		if !e.hasScopes() && !e.looksGenerated() && !isOnlyWord {
+			return access.Tokens{}, nil, e.errorIn(name, "text that would be a token with all scopes, but does not look "+
+				"like a generated secret; if that is intended, add @admin")
+		}
 	}
 	if info, err := os.Stat(name); err == nil && info.Mode().Perm()&0o004 != 0 {
-		more = append(more, exposedTokens(name))
+		warnings = append(warnings, exposedTokens(name))
 	}
-	return tokens, append(warnings, more...), nil
+	return tokens, warnings, nil
 }
 
 // tokenEntry is a token with its scopes, as it is written in --tokens-file.
@@ -86,22 +83,19 @@ func (e tokenEntry) hasComment() bool {
 	return strings.Contains(e.text, " #") || strings.Contains(e.text, "\t#")
 }
 
-// generatedToken matches random text in hexadecimal or base64.
-var generatedToken = regexp.MustCompile(`^[\w.~+/-]{16,}=*$`)
+func (e tokenEntry) errorIn(file, problem string) error {
+	return config.Errorf("--tokens-file: in %s, line %d has %s", file, e.line, problem)
+}
 
-// suspicion says why the entry is probably a mistake that grants too much, or returns "". Any word without scopes is a
-// token with all scopes: also a key of YAML, a label, or the "null" of a failed script.
-func (e tokenEntry) suspicion() string {
-	secret, scopes, limited := strings.Cut(usertext.Setting(e.text), "@")
+func (e tokenEntry) hasScopes() bool { return strings.Contains(e.text, "@") }
+
+var (
+	generatedToken = regexp.MustCompile(`^[\w.~+/-]{16,}=*$`) // hexadecimal or base64
+	plainToken     = regexp.MustCompile(`^\w[\w.-]*$`)
+)
+
+func (e tokenEntry) looksGenerated() bool {
+	secret := usertext.Setting(e.text)
 	isAlphanumeric := func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
-	switch {
-	case strings.Contains(secret, "${"):
-		return "a variable that was not expanded"
-	case strings.Contains(scopes+"+", "=+"):
-		return `an empty prefix, which covers all topics; if that is intended, remove the "="`
-	case !limited && secret != "" && !(generatedToken.MatchString(secret) && strings.ContainsFunc(secret, isAlphanumeric)):
-		return "text that would be a token with all scopes, but does not look like a generated secret; " +
-			"if that is intended, add @admin"
-	}
-	return ""
+	return generatedToken.MatchString(secret) && strings.ContainsFunc(secret, isAlphanumeric)
 }
