@@ -17,6 +17,7 @@ import (
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
 )
 
 // alterTable executes ALTER TABLE.
@@ -82,6 +83,7 @@ func (e *execution) applyChange(
 		return "", err
 	case sql.DropColumn:
 		name := column.Name
+		d.NoteDropped(column)
 		d.Columns = slices.DeleteFunc(d.Columns, func(c sqltable.Column) bool { return c.Name == name })
 		if len(d.Columns) == 0 { // they would be inferred
 			return "", sqlstate.Errorf(sqlstate.FeatureNotSupported, "the last column of a table cannot be dropped")
@@ -145,7 +147,11 @@ func (e *execution) replaceTable(ctx context.Context, name string, edit func(*sq
 		hasRecords, err := e.hasRecords(ctx, present.Topic)
 		hasRecords = hasRecords || e.pendingIn(present.Topic) != nil
 		if err = cmp.Or(err, present.CheckAlteration(next, hasRecords)); err != nil || !hasRecords {
+			next.Dropped = nil
 			return next, err
+		}
+		if err := e.checkDropped(ctx, present, next); err != nil {
+			return nil, err
 		}
 		if err := e.checkBothOutcomes(ctx, present, next); err != nil || e.converged == nil {
 			return next, err
@@ -153,6 +159,63 @@ func (e *execution) replaceTable(ctx context.Context, name string, edit func(*sq
 		return next, e.checkRemovedColumns(ctx, present, next)
 	}
 	return e.redefine(ctx, sql.KindTable, change.Redefinition{Name: name, Declare: declare, Replace: true})
+}
+
+// checkDropped returns an error if a new column would read the values of a dropped one, which the records keep. It
+// brings next.Dropped up to date.
+func (e *execution) checkDropped(ctx context.Context, present, next *sqltable.Definition) error {
+	missing := present.StoredColumnsMissingIn(next)
+	if missing == nil && next.Dropped == nil {
+		return nil
+	}
+	before, err := e.queries.SQL.Resolve(ctx, sqltable.Request{Name: present.Name}) // it has the spelling of the records
+	if err != nil {
+		return err
+	}
+	for _, name := range missing {
+		next.NoteDropped(cmp.Or(before.Column(name), present.Column(name)))
+	}
+	var hidden []string
+	for _, member := range next.Dropped {
+		c := next.ReaderOf(member)
+		if c == nil {
+			hidden = append(hidden, member)
+			continue
+		}
+		switch found, err := e.hasValues(ctx, before, member); {
+		case err != nil:
+			return err
+		case found:
+			return sqlstate.Errorf(sqlstate.DuplicateColumn, "column %q of relation %q was dropped, and its rows still have "+
+				"the old values, which a new column with that name would show", c.Name, next.Name).
+				WithHint("Choose another name. To read the old values, declare another table with the option topic = '%s'.",
+					present.Topic)
+		}
+	}
+	next.Dropped = hidden
+	return nil
+}
+
+// hasValues reports whether a row of a table may have a value other than null in a member of its record.
+func (e *execution) hasValues(ctx context.Context, table *sqltable.Definition, member string) (bool, error) {
+	probe := *table
+	probe.Columns, probe.Options = slices.Clone(table.Columns), maps.Clone(table.Options)
+	delete(probe.Options, "filter")
+	c := probe.ReaderOf(member)
+	if c == nil {
+		probe.Columns = append(probe.Columns, sqltable.Column{Name: member, Type: sqltype.Of(sqltype.JSONB)})
+		c = &probe.Columns[len(probe.Columns)-1]
+	}
+	filled, err := e.readColumns(ctx, &probe, []string{c.Name})
+	if filled == nil && err == nil && e.pendingIn(table.Topic) != nil { // a rollback would bring deleted rows back
+		defer func(t *Transaction) { e.Transaction = t }(e.Transaction)
+		e.Transaction = nil
+		filled, err = e.readColumns(ctx, &probe, []string{c.Name})
+	}
+	if isAboutRow(err) {
+		return true, nil
+	}
+	return filled != nil, err
 }
 
 // partitionsOf returns the partitions of a topic with all records that have been acknowledged.

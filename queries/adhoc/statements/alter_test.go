@@ -217,3 +217,31 @@ func TestRefusalNamesTheFormOfAlterTable(t *testing.T) {
 		}
 	}
 }
+
+// TestDroppedColumnStaysHidden: records keep the values of a dropped column, so no new column may read them.
+func TestDroppedColumnStaysHidden(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	for _, key := range []string{"PRIMARY KEY", ""} {
+		n.want(`CREATE TABLE t (id int `+key+`, ssn text, "Pin" int, userId int, unused text);
+			INSERT INTO t VALUES (1, 'x', 2, 3, NULL)`, "INSERT 0 1")
+		for _, c := range [][2]string{
+			{`ALTER TABLE t DROP ssn, ADD ssn text`, "42701…"},
+			{`ALTER TABLE t DROP ssn, DROP "Pin", DROP userid, DROP unused`, "ALTER TABLE"},
+			{`ALTER TABLE t ADD other int`, "ALTER TABLE"},
+			{`ALTER TABLE t ADD ssn text`, "42701…"},
+			{`ALTER TABLE t ADD IF NOT EXISTS ssn int`, "42701…"},
+			{`ALTER TABLE t ADD pin int`, "42701…"},
+			{`ALTER TABLE t ADD userid int`, "42701…"},
+			{`ALTER TABLE t RENAME other TO ssn`, "0A000…"},
+			{`ALTER TABLE t ADD unused int; TABLE t`, "1|NULL|NULL"},
+			{`TRUNCATE t`, "TRUNCATE TABLE"},
+			{`ALTER TABLE t ADD ssn text; INSERT INTO t (id, ssn) VALUES (1, 'y')`, "INSERT 0 1"},
+			{`ALTER TABLE t ADD more int; SELECT ssn FROM t`, "y"},
+			{`DROP TABLE t; CREATE TABLE t (id int, ssn text); TABLE t`, "SELECT 0"},
+			{`DROP TABLE t`, "DROP TABLE"},
+		} {
+			n.want(c[0], c[1])
+		}
+	}
+}

@@ -53,8 +53,25 @@ func (d *Definition) AsGiven() *Definition {
 	own := d.clone()
 	return &Definition{
 		Name: d.Name, Kind: Declared, Columns: own.Columns, Key: d.Key, Changes: d.Key != nil, Options: own.Options,
-		MadeTopic: d.MadeTopic, CanonicalKeys: d.CanonicalKeys, KeyName: d.KeyName,
+		MadeTopic: d.MadeTopic, CanonicalKeys: d.CanonicalKeys, KeyName: d.KeyName, Dropped: slices.Clone(d.Dropped),
 	}
+}
+
+// NoteDropped adds a column to Dropped, unless it is generated.
+func (d *Definition) NoteDropped(c *Column) {
+	if c.Generated == "" && !slices.Contains(d.Dropped, c.member()) {
+		d.Dropped = append(d.Dropped, c.member())
+	}
+}
+
+// ReaderOf returns the stored column that may read a member of the records, or nil.
+func (d *Definition) ReaderOf(member string) *Column {
+	for i, c := range d.Columns {
+		if c.Generated == "" && (c.member() == member || c.Name == strings.ToLower(member)) {
+			return &d.Columns[i]
+		}
+	}
+	return nil
 }
 
 // Column returns the column that SQL means by a name, nil if there is none.

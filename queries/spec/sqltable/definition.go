@@ -51,6 +51,8 @@ type Definition struct {
 	Key     []string `json:"key,omitempty"`
 	// KeyName is the name that CREATE TABLE has given to the constraint of Key, or "".
 	KeyName string `json:"key_name,omitempty"`
+	// Dropped has the members that the dropped columns of a Declared table have read. Its records may still have them.
+	Dropped []string `json:"dropped,omitempty"`
 	// CanonicalKeys means that two rows have the same record key exactly if their keys are equal. Without it, that does
 	// not hold where NeedsCanonicalKeys is true. It is fixed when the topic is created, because records keep their keys.
 	CanonicalKeys bool `json:"canonical_keys,omitempty"`

@@ -199,7 +199,7 @@ func (l *lookup) prepareTopic(given *sqltable.Definition) (*sqltable.Definition,
 		return nil, err
 	}
 	found.Name, found.Kind, found.Rows = given.Name, sqltable.Declared, 0
-	found.MadeTopic = given.MadeTopic
+	found.MadeTopic, found.Dropped = given.MadeTopic, given.Dropped
 	if found.CanonicalKeys, err = l.hasCanonicalKeys(given, exists); err != nil {
 		return nil, err
 	}
