@@ -34,6 +34,16 @@ type elementScope struct {
 	items *codecs.Type  // of the array; nil until it is needed
 	paths []codecs.Path // below the element, by column
 	taken []*Expr       // fields of the row around: columns from takenBase on
+	alias []codecs.Step // a path that stands for the element, as # does; nil = none
+}
+
+// unaliased returns a path with # in place of the alias.
+func (s *elementScope) unaliased(path codecs.Path) codecs.Path {
+	steps, n := path.Steps(), len(s.alias)
+	if n == 0 || len(steps) < n || !slices.Equal(steps[:n], s.alias) {
+		return path
+	}
+	return codecs.NewPath(append([]codecs.Step{elementStep}, steps[n:]...)...)
 }
 
 const takenBase = MaxFields
@@ -54,7 +64,7 @@ func (s *elementScope) Around(path codecs.Path) (whole, below codecs.Path, ok bo
 
 // Field implements Scope.
 func (s *elementScope) Field(path codecs.Path) (column int, t Type, err error) {
-	steps, t := path.Steps(), s.Type(path)
+	steps, t := s.unaliased(path).Steps(), s.Type(path)
 	if len(steps) > 0 && steps[0] == elementStep {
 		below := codecs.NewPath(steps[1:]...)
 		if i := slices.IndexFunc(s.paths, below.Equal); i >= 0 {
@@ -83,7 +93,7 @@ func (s *elementScope) Field(path codecs.Path) (column int, t Type, err error) {
 
 // Type implements Scope.
 func (s *elementScope) Type(path codecs.Path) Type {
-	steps := path.Steps()
+	steps := s.unaliased(path).Steps()
 	if len(steps) == 0 || steps[0] != elementStep && steps[0] != accumulatedStep {
 		return s.Scope.Type(path)
 	}
@@ -158,6 +168,11 @@ func (w *walker) each(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 	if f.Name == "sum" && e.body.mayBeConverted() {
 		e.body = e.body.as(aNumber)
 	}
+	return w.operation(n, e.withColumnsOf(elements))
+}
+
+// withColumnsOf completes a call whose body has been bound in a scope of elements.
+func (e *Expr) withColumnsOf(elements *elementScope) *Expr {
 	e.elements = elements.paths
 	e.args = append(e.args, elements.taken...)
 	e.body = e.body.WithColumns(func(column int) int {
@@ -166,7 +181,18 @@ func (w *walker) each(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 		}
 		return column
 	})
-	return w.operation(n, e)
+	return e
+}
+
+// Map returns map(array, body). body binds the expression for the elements in a scope where the path element stands for
+// each of them.
+func Map(s Scope, array *Expr, element codecs.Path, body func(Scope) (*Expr, error)) (_ *Expr, err error) {
+	e := &Expr{op: opEach, call: functions.Named("map"), args: []*Expr{array}}
+	elements := &elementScope{Scope: s, array: array, zone: s.Type(element).Zone, alias: element.Steps()}
+	if e.body, err = body(elements); err != nil {
+		return nil, err
+	}
+	return newOperation(e.withColumnsOf(elements))
 }
 
 // rest returns the index of the first argument after the array and the expression for its elements.

@@ -26,12 +26,24 @@ func (e *Expr) Part(below codecs.Path) *Expr {
 
 // WithPart returns the object e with another value at a path without indexes, or without that field if value is nil.
 // Both expressions must have the same scope.
-func (e *Expr) WithPart(below codecs.Path, value *Expr) *Expr {
+func (e *Expr) WithPart(below codecs.Path, value *Expr) *Expr { return e.edited(below, value, true) }
+
+// WithExistingPart is like WithPart, but does not add the field to an object that lacks it.
+func (e *Expr) WithExistingPart(below codecs.Path, value *Expr) *Expr {
+	return e.edited(below, value, false)
+}
+
+// OrNullAfterFailure returns try(e, nil).
+func (e *Expr) OrNullAfterFailure() (*Expr, error) {
+	return newOperation(&Expr{op: opTry, args: []*Expr{e, literal(codecs.NullValue())}})
+}
+
+func (e *Expr) edited(below codecs.Path, value *Expr, adds bool) *Expr {
 	args := []*Expr{e, literal(codecs.StringValue(below.String()))}
 	if value != nil {
 		args = append(args, value)
 	}
-	edit := &Expr{op: opCall, call: functions.Edit(below), args: args, kinds: e.kinds}
+	edit := &Expr{op: opCall, call: functions.Edit(below, adds), args: args, kinds: e.kinds}
 	edit.of = edit.Type()
 	return edit
 }

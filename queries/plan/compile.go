@@ -65,8 +65,18 @@ func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings,
 	if problems := p.checkSize(); problems != nil {
 		return nil, nil, problems
 	}
+	if n.Records != nil && !n.Existing {
+		if at, err := n.linter(p).CheckMasks(ctx); err != nil {
+			b.Invalid(at, "%v", err)
+			return nil, nil, b.Problems()
+		}
+	}
 	p.stored = n.StatefulNodes
 	p.keepIntegerSums()
+	if !n.masksResults && p.lacksColumnsOfArrays() {
+		n.masksResults = true
+		return n.CompileSpec(ctx, q)
+	}
 	return p, n.warnings(ctx, p, q, b), nil
 }
 

@@ -5,7 +5,9 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/dataflow"
 	"leat/operators"
+	"leat/operators/masks"
 	"leat/operators/stages"
 	"leat/queries/plan/explain"
 	"leat/queries/relation"
@@ -17,13 +19,19 @@ type extendStep struct {
 	members []derivedColumn
 	// drop and ambiguous are passed to stages.Record.
 	drop, ambiguous []string
+	masks           []masks.Mask
 	// object is the column of the object at path of. record is a copy of it with {} in place of null. Both are -1 if no
-	// step needs the whole row.
+	// step needs the whole row, and record also if the copy would be the same.
 	object, record int
+	masksArrays    bool
+	resultEdits    map[string]relation.Expr
 }
 
 func (s *stage) layOutExtend(op relation.Extend) {
-	e := &extendStep{of: op.Of.String(), ambiguous: op.Ambiguous, object: -1, record: -1}
+	e := &extendStep{
+		of: op.Of.String(), ambiguous: op.Ambiguous, masks: op.Masks, object: -1, record: -1,
+		masksArrays: op.MasksArrays, resultEdits: op.ResultEdits,
+	}
 	for _, o := range op.Outputs {
 		value := s.columns.expr(o.Expr)
 		column := s.columns.define(o.Column, "select "+o.Name)
@@ -37,11 +45,14 @@ func (s *stage) layOutExtend(op relation.Extend) {
 
 // asRecord returns a column that has the values of column as objects, without the dropped fields.
 func (e *extendStep) asRecord(column int, rows *columns) int {
+	if e.record < 0 {
+		e.object = column
+	}
 	if e.of == "" && e.drop == nil && e.ambiguous == nil {
 		return column
 	}
 	if e.record < 0 {
-		e.object, e.record = column, rows.add(codecs.MemberPath("*"), "select *")
+		e.record = rows.add(codecs.MemberPath("*"), "select *")
 	}
 	return e.record
 }
@@ -51,6 +62,9 @@ func (e *extendStep) build(b *builder) error {
 	for i := range e.members {
 		list = append(list, e.members[i].operator(b.layout))
 	}
+	if e.object >= 0 && e.masks != nil {
+		list[0].Expr = checked{list[0].Expr, b.layout.at(e.object), e.masks}
+	}
 	if e.record >= 0 {
 		record := stages.Record{Column: b.layout.at(e.object), Drop: e.drop, Ambiguous: e.ambiguous}
 		object := stages.Member{Name: e.wildcard(), Expr: record}
@@ -58,6 +72,23 @@ func (e *extendStep) build(b *builder) error {
 	}
 	b.add("select", e.title(), operators.NewCompute(list))
 	return nil
+}
+
+// checked is an expression that fails if a mask misses its field in a column of objects. It needs no column of its
+// own, which would change the state of later steps.
+type checked struct {
+	dataflow.Expr
+	column int
+	masks  []masks.Mask
+}
+
+func (c checked) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
+	for _, m := range c.masks {
+		if err := m.Check(b.Columns.Cols[c.column].Value(row)); err != nil {
+			return codecs.Value{}, err
+		}
+	}
+	return c.Expr.Eval(b, row)
 }
 
 func (e *extendStep) wildcard() string { return strings.TrimPrefix(e.of+".*", ".") }

@@ -165,7 +165,6 @@ func TestWildcardMasksFields(t *testing.T) {
 		} {
 			m.wantRowsWithoutWarnings(c[0], c[1])
 		}
-		remedyIn(t, m.diagnostics(named("q", odd+`"unnest":{"path":"l","as":"e"},"select":{"*":true,"e.p":false}`)), `add "l": false`)
 		semi := strings.Replace(join, `{`, `{"type":"semi",`, 1)
 		remedyIn(t, m.diagnostics(named("q", semi+`"select":{"*":true,"left.a":false}`)), `cannot change .* write "a"`)
 		for members, want := range map[string]string{
@@ -198,7 +197,8 @@ func TestWildcardMasksFieldsOfSchemas(t *testing.T) {
 		s.produce(trip)
 		for entry, want := range map[string]string{
 			`"stop.y":"1"`: "no field", `"stopp":false`: "no field", `"id.x":"1"`: "has no fields",
-			`"stops.x":"1"`: "through an array", `"n":"at.nanos"`: "read as whole milliseconds: write at",
+			`"stops.x":"1"`: "through an array", `"tiems":"nil"`: "keeps times",
+			`"n":"at.nanos"`: "read as whole milliseconds: write at",
 		} {
 			remedyIn(t, s.diagnostics(named("q", in+entry+"}")), want)
 		}

@@ -9,13 +9,14 @@ import (
 )
 
 // Edit returns the function that changes the field at a path without indexes. Its arguments are an object, the text of
-// the path, and the new value. Without a value, it removes the field. Expressions cannot name it.
-func Edit(path codecs.Path) *Function {
+// the path, and the new value. Without a value, it removes the field. adds says whether an object that lacks the field
+// gets it. Expressions cannot name the function.
+func Edit(path codecs.Path, adds bool) *Function {
 	eval := func(args []codecs.Value) (codecs.Value, error) {
 		if len(args) == 2 {
-			return edited(args[0], path.Steps(), nil)
+			return edited(args[0], path.Steps(), nil, adds)
 		}
-		return edited(args[0], path.Steps(), &args[2])
+		return edited(args[0], path.Steps(), &args[2], adds)
 	}
 	return &Function{
 		Name: "edit", Args: []Arg{anything("o"), text("path"), anything("x").optional()}, Result: KindObject, Nulls: true,
@@ -31,7 +32,7 @@ func Edit(path codecs.Path) *Function {
 
 // edited returns o with a value at a path, or without that field if value is nil. It creates no parents, and does not
 // add a field only to make it null.
-func edited(o codecs.Value, path []codecs.Step, value *codecs.Value) (_ codecs.Value, err error) {
+func edited(o codecs.Value, path []codecs.Step, value *codecs.Value, adds bool) (_ codecs.Value, err error) {
 	if o.IsNull() {
 		return o, nil
 	}
@@ -46,7 +47,7 @@ func edited(o codecs.Value, path []codecs.Step, value *codecs.Value) (_ codecs.V
 			continue
 		case !matches:
 		case len(rest) > 0:
-			if v, err = edited(v, rest, value); err != nil {
+			if v, err = edited(v, rest, value, adds); err != nil {
 				return o, err
 			}
 		case value == nil:
@@ -56,7 +57,7 @@ func edited(o codecs.Value, path []codecs.Step, value *codecs.Value) (_ codecs.V
 		}
 		w.add(name, v)
 	}
-	if !found && len(path) == 1 && value != nil && !value.IsNull() {
+	if adds && !found && len(path) == 1 && value != nil && !value.IsNull() {
 		w.add(path[0].Member, *value)
 	}
 	result, err := w.value()

@@ -1,5 +1,6 @@
 // Package sample looks at some records of the topics that a query reads. They may show that its spec does not mean what
-// its author intends. That only causes warnings, because later records may be different.
+// its author intends. That only causes warnings, because later records may be different. The exception is a misspelt
+// mask, which would expose values.
 //
 // Package plan says what a query expects of its records. This package knows nothing else about the query.
 package sample

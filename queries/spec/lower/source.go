@@ -14,6 +14,7 @@ type Input struct {
 	From        any // see Catalog; nil if the source reads stages
 	Ambiguities []Ambiguity
 	Copied      []codecs.Path // the fields of the records that "select" passes on as they are
+	Masks       []Mask
 
 	rows   *relation.Node // the relation.Source
 	record relation.ColumnID

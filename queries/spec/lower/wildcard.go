@@ -17,6 +17,8 @@ type fieldEdit struct {
 	spec.Select
 	path []codecs.Step // in the output row; not empty
 	drop bool
+	// array is the new value in place of Expr, if the spec does not have the edit itself. See arrayEdits.
+	array *maskedArray
 }
 
 // wildcard lowers a "select" that keeps all fields, and returns the outputs of its relation.Project.
@@ -27,8 +29,19 @@ func (b *binder) wildcard(w *spec.Wildcard) []relation.Output {
 	}
 	var written []spec.Select // by output
 	groups := b.editsByMember(op.Of, w)
-	if len(op.Of.Steps()) == 0 && !b.rows.Grouped {
-		b.warnOfKeptArrays(slices.Concat(groups...))
+	given := slices.Concat(groups...)
+	op.Masks = b.checkMasks(op.Of, given)
+	arrays := b.arrayEdits(op.Of, given)
+	if b.MasksResults && q.At.Parent == nil && !q.Implicit {
+		op.ResultEdits, arrays = b.resultEdits(arrays), nil
+	}
+	op.MasksArrays = len(arrays) > 0
+	for _, e := range arrays {
+		if at := groupOf(groups, e); at >= 0 {
+			groups[at] = append(groups[at], e)
+		} else {
+			groups = append(groups, []fieldEdit{e})
+		}
 	}
 	for _, edits := range groups {
 		first := edits[0]
@@ -42,6 +55,10 @@ func (b *binder) wildcard(w *spec.Wildcard) []relation.Output {
 			}
 		case first.drop:
 			op.Outputs = append(op.Outputs, relation.Dropped(first.Name))
+		case first.array != nil:
+			scope := b.scope(b.rows)
+			value := scope.Expr(b.newValue(scope, first), first.At)
+			op.Outputs = append(op.Outputs, relation.Output{Column: relation.NewColumn(first.Name), Expr: value})
 		default:
 			op.Outputs = append(op.Outputs, b.output(&first.Select))
 		}
@@ -60,24 +77,20 @@ func (b *binder) wildcard(w *spec.Wildcard) []relation.Output {
 	return nil
 }
 
-// warnOfKeptArrays warns if a field of an unnested element is changed, and the row keeps the original in its array.
-func (b *binder) warnOfKeptArrays(edits []fieldEdit) {
-	changed := map[string]bool{}
-	for _, e := range edits {
-		changed[e.path[0].Member] = len(e.path) > 1
+// groupOf returns the index of the edits that change the same member as e, or -1.
+func groupOf(groups [][]fieldEdit, e fieldEdit) int {
+	return slices.IndexFunc(groups, func(g []fieldEdit) bool { return g[0].path[0] == e.path[0] })
+}
+
+// newValue binds the value that an edit gives to its field. It is nil if the field is dropped, and after a problem.
+func (b *binder) newValue(scope expr.Scope, e fieldEdit) *expr.Expr {
+	switch {
+	case e.drop:
+		return nil
+	case e.array != nil:
+		return e.array.bind(scope, nil)
 	}
-	for _, n := range b.rows.Chain() { // from the innermost array to the outermost
-		op, is := n.Op.(relation.Unnest)
-		array := fieldEdit{path: op.Path.Steps()}
-		if !is || !changed[op.As.Name] || len(array.path) == 0 {
-			continue
-		}
-		changed[array.path[0].Member] = true
-		if !slices.ContainsFunc(edits, array.overlaps) {
-			b.noticeOnce(fmt.Sprintf(`the array %s keeps the original values of %s: add %q: false to "select"`,
-				op.Path, op.As.Name, op.Path))
-		}
-	}
+	return b.parse(b.rows, scope, e.At, e.Expr)
 }
 
 // canSpread reports whether the fields of the object in a wildcard can become those of the row, and otherwise reports
@@ -113,7 +126,7 @@ func (b *binder) editsByMember(of codecs.Path, w *spec.Wildcard) (groups [][]fie
 			b.Invalid(s.At, `"select" cannot change %q: %v`, s.Name, err)
 			continue
 		}
-		at := slices.IndexFunc(groups, func(g []fieldEdit) bool { return g[0].path[0] == e.path[0] })
+		at := groupOf(groups, e)
 		if at < 0 {
 			groups = append(groups, []fieldEdit{e})
 		} else if other := slices.IndexFunc(groups[at], e.overlaps); other >= 0 {
@@ -185,11 +198,7 @@ func (b *binder) editedMember(of codecs.Path, edits []fieldEdit) relation.Output
 		return o
 	}
 	for _, e := range edits {
-		var value *expr.Expr
-		if !e.drop {
-			value = b.parse(b.rows, scope, e.At, e.Expr)
-		}
-		object = object.WithPart(codecs.NewPath(e.path[1:]...), value)
+		object = object.WithPart(codecs.NewPath(e.path[1:]...), b.newValue(scope, e))
 	}
 	o.Expr = scope.Expr(object, at)
 	return o

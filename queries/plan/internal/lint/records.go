@@ -87,6 +87,23 @@ func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, l.reader(ctx).Outer, true)))
 }
 
+// CheckMasks returns an error if the newest records show that a mask is misspelt, and its place in the spec. l.Records
+// must be set.
+func (l *Linter) CheckMasks(ctx context.Context) (*spec.Node, error) {
+	ctx = formats.Optional(ctx)
+	for _, q := range l.Query.All {
+		for i, in := range q.Inputs {
+			if in.Masks == nil || q.Sources[i].Writer != nil || l.sampled(q, i) == nil {
+				continue
+			}
+			if at, err := l.sampled(q, i).CheckMasks(ctx, l.reader(ctx), in.Masks); err != nil {
+				return at, err
+			}
+		}
+	}
+	return nil, nil
+}
+
 // CheckRunningQuery returns the warnings that can appear or disappear as records arrive. It warns about stream-table
 // joins whose table has no valid rows at the stream's event times. It also warns about problems in the newest change
 // data capture events, such as a renamed column.

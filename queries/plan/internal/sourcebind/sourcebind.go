@@ -39,6 +39,7 @@ type Config struct {
 	Pins, SchemasOf        []string
 	PresentTypes, Existing bool
 	AllVersions            bool
+	MasksResults           bool                                   // see lower.Options
 	Added                  func(stage string, aggregate int) bool // see lower.Options
 
 	// What an existing query keeps. These fields come from plan.Semantics, which documents them.
@@ -102,7 +103,9 @@ func (b *Binding) lower() {
 	b.topics, b.sources = b.parsed.Topics(), map[int]*topicSource{}
 	settings := b.Settings
 	settings.Rules = b.Zones
-	options := lower.Options{Settings: settings, Catalog: b, Existing: b.Existing, Added: b.Added}
+	options := lower.Options{
+		Settings: settings, Catalog: b, Existing: b.Existing, Added: b.Added, MasksResults: b.MasksResults,
+	}
 	b.Query = b.parsed.WithTypes(options, b.Reporter)
 }
 
