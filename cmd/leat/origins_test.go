@@ -47,7 +47,7 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 		"join": {"--node-id", "a"}, "token": {"--server", refusing.URL}, "raft-tls-ca": with("raft-tls-ca"),
 		"raft-tls-cert": with("raft-tls-cert"), "raft-tls-key": with("raft-tls-key"), "zoneinfo": {"--input", plain},
 	}
-	tested := map[string]bool{"webhook-env": true} // any name is valid
+	tested := map[string]bool{}
 	eachFlag(func(path []string, f *pflag.Flag) {
 		args, runs := commands[strings.Join(path, " ")]
 		if len(cli.EnvVars(f)) == 0 || tested[f.Name] {

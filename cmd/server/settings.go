@@ -60,7 +60,7 @@ type Settings struct {
 	ResultsTTL string
 	// WebhookAllow is the list of hosts that queries may send rows to, as configured.
 	WebhookAllow string
-	// WebhookEnv is the list of environment variables with which queries may sign these rows.
+	// WebhookEnv is the list of environment variables that have the signing keys, URLs and headers of webhooks.
 	WebhookEnv string
 	// Files is the list of folders and buckets to which queries may write files.
 	Files string
@@ -185,7 +185,7 @@ func (c *Settings) checkQueries() (err error) {
 // readOutside reads where queries may write outside of the cluster.
 func (c *Settings) readOutside(getenv func(string) string) (err error) {
 	if c.outside.Webhooks, err = webhook.ParseReceivers(c.WebhookAllow, c.WebhookEnv, getenv); err != nil {
-		return config.Errorf("--webhook-allow: %v", err)
+		return config.Errorf("%v", err)
 	}
 	machine := kafkaconn.Machine{Getenv: getenv}
 	if c.Machine.Network != nil {

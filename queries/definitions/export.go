@@ -16,7 +16,6 @@ import (
 	"leat/codecs/registry"
 	"leat/internal/fault"
 	"leat/queries/adhoc/statements"
-	"leat/queries/sink"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql/scalar"
 	"leat/queries/stored/catalogue"
@@ -146,9 +145,11 @@ func (x *export) addQueries(ctx context.Context) error {
 		if kind == MaterializedView {
 			folder = sqlFolder
 		}
-		x.add(folder, q.Name, text)
-		if slices.ContainsFunc(v.Sinks, func(s sink.Sink) bool { return s.Address != "" }) {
-			x.warn("the file of query %q has the address of its sink, which may contain a secret", q.Name)
+		masked := statements.Masked(text)
+		x.add(folder, q.Name, masked)
+		if masked != text {
+			x.warn(`the file of query %q has masks for the secrets of its webhook, so only this cluster accepts it; `+
+				`"url_env" and "headers_env" take them from the variables in --webhook-env`, q.Name)
 		}
 		messages := x.queries.Status.InferredMessages(ctx, v)
 		for _, topic := range slices.Sorted(maps.Keys(messages)) {

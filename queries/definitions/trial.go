@@ -212,6 +212,9 @@ func (t *trial) note(s *step, before, after string) {
 	case s.unchecked && s.kind != View:
 		c.Action = Rebuild
 	}
+	if s.kind == Query || s.kind == MaterializedView {
+		before, after = statements.Masked(before), statements.Masked(after)
+	}
 	_, hunks, _ := strings.Cut(string(diff.Diff("old", []byte(before), "new", []byte(after))), "+++ new\n")
 	c.Diff, c.Unchecked = hunks, s.unchecked
 }

@@ -84,7 +84,7 @@ func IsPace(member string) bool {
 var deliveryMembers = map[string][]string{
 	"files":   {"every", "max_bytes"},
 	"kafka":   {"delivery"},
-	"webhook": {"webhook", "headers", "secret_env", "batch"},
+	"webhook": {"webhook", "url_env", "headers", "headers_env", "secret_env", "batch"},
 }
 
 // isDelivery reports whether n is one of deliveryMembers, or a part of one.

@@ -156,7 +156,7 @@ func connectorFlags(flags *pflag.FlagSet, c *server.Settings) {
 		"hosts that queries may send rows to, as HOST[:PORT],…; a private or loopback address must be listed "+
 			"explicitly")
 	flags.StringVar(&c.WebhookEnv, "webhook-env", "",
-		"environment variables that webhooks may use as signing keys, as NAME,…")
+		"environment variables that webhooks may use: NAME for a signing key or a URL, NAME@HOST for a header")
 	flags.StringVar(&c.Files, "files", "",
 		"places that queries may write files to, as NAME=FOLDER or NAME=s3://BUCKET/PREFIX,…")
 	flags.StringVar(&c.Postgres, "postgres", "",

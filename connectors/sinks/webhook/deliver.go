@@ -62,13 +62,17 @@ func (r *Receivers) post(ctx context.Context, w *options, d delivery, p *sink.Pa
 	p.Wait = 0
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(d.body))
+	to, err := r.endpointOf(w)
+	if err != nil {
+		return "", errUnsent(w, err)
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, to.url.String(), bytes.NewReader(d.body))
 	if err != nil {
 		return "", fault.New(fault.Invalid, spec.CodeInvalid, "the URL of the webhook is not valid")
 	}
 	request.Header.Set(headerContentType, "application/json")
 	request.Header.Set(headerAgent, "leat")
-	for name, value := range w.Headers {
+	for name, value := range to.headers {
 		request.Header.Set(name, value)
 	}
 	request.Header.Set(headerKey, d.key)
@@ -83,6 +87,9 @@ func (r *Receivers) post(ctx context.Context, w *options, d delivery, p *sink.Pa
 	if err != nil {
 		if inner := (*url.Error)(nil); errors.As(err, &inner) { // drop the text of url.Error, which contains the whole URL
 			err = inner.Err
+		}
+		if text := to.redact(err.Error()); text != err.Error() { // as for a malformed redirect
+			err = errors.New(text)
 		}
 		return "", errUnsent(w, err)
 	}
@@ -107,7 +114,7 @@ func (r *Receivers) post(ctx context.Context, w *options, d delivery, p *sink.Pa
 	if said := strings.TrimSpace(strings.ToValidUTF8(string(answer), "")); said != "" {
 		text += ": " + said
 	}
-	text = output.Truncate(text, output.MaxReasonBytes)
+	text = output.Truncate(to.redact(text), output.MaxReasonBytes)
 	if !again {
 		return text, nil
 	}

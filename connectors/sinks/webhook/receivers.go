@@ -22,11 +22,11 @@ import (
 // that are not public ones are refused unless they are on the list themselves, so a name cannot be
 // pointed at the local network. An address is checked whenever a connection to it is opened.
 type Receivers struct {
-	allowed []receiver
-	secrets []string // environment variables that new queries may sign with
-	getenv  func(name string) string
-	client  http.Client
-	timeout time.Duration // for a request and its response
+	allowed   []receiver
+	variables []variable
+	getenv    func(name string) string
+	client    http.Client
+	timeout   time.Duration // for a request and its response
 
 	resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	dial    func(ctx context.Context, network, address string) (net.Conn, error)
@@ -48,28 +48,26 @@ const (
 	maxAnswerBytes = 64 << 10 // maximum size of a response that is read so that its connection can be reused
 )
 
-// ParseReceivers reads a list of HOST, HOST:PORT, ADDRESS, ADDRESS:PORT and NETWORK/BITS, separated by commas. secrets
-// is a list of the environment variables with keys for signatures, which getenv reads.
-func ParseReceivers(list, secrets string, getenv func(name string) string) (*Receivers, error) {
+// ParseReceivers reads the settings --webhook-allow and --webhook-env. list has HOST, HOST:PORT, ADDRESS, ADDRESS:PORT
+// and NETWORK/BITS, and variables has NAME and NAME@HOST, separated by commas. getenv reads these variables.
+func ParseReceivers(list, variables string, getenv func(name string) string) (*Receivers, error) {
 	r := &Receivers{
 		getenv: getenv, timeout: webhookTimeout,
 		resolve: net.DefaultResolver.LookupNetIP, dial: (&net.Dialer{Timeout: connectTimeout}).DialContext,
 	}
 	r.client = http.Client{CheckRedirect: checkRedirect, Transport: newRoute(r, http.ProxyFromEnvironment)}
-	for name := range strings.SplitSeq(secrets, ",") {
-		if name = strings.TrimSpace(name); name != "" {
-			r.secrets = append(r.secrets, name)
-		}
-	}
 	for _, text := range strings.Split(list, ",") {
 		if text = strings.TrimSpace(text); text == "" {
 			continue
 		}
 		one, err := parseReceiver(text)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("--webhook-allow: %w", err)
 		}
 		r.allowed = append(r.allowed, one)
+	}
+	if err := r.allowVariables(variables); err != nil {
+		return nil, fmt.Errorf("--webhook-env: %w", err)
 	}
 	return r, nil
 }
@@ -112,33 +110,31 @@ func normalHost(host string) string { return strings.TrimSuffix(strings.ToLower(
 
 // named reports whether a host, which may be an address, is on the list.
 func (r *Receivers) named(host, port string) bool {
+	return slices.ContainsFunc(r.allowed, func(one receiver) bool { return one.matches(host, port) })
+}
+
+func (one receiver) matches(host, port string) bool {
 	host = normalHost(host)
 	addr, err := netip.ParseAddr(host)
-	for _, one := range r.allowed {
-		if one.port != "" && one.port != port {
-			continue
-		}
-		if one.name == host || err == nil && one.network.Contains(addr.Unmap()) {
-			return true
-		}
-	}
-	return false
+	return (one.port == "" || one.port == port) && (one.name == host || err == nil && one.network.Contains(addr.Unmap()))
 }
+
+var errInvalidURL = errors.New("the URL of the webhook is not valid")
 
 // check returns an error if a new query may not have a webhook. It does not resolve the host, whose address may change.
 // known reports whether a query has the same webhook already: it keeps its secret.
 func (r *Receivers) check(w *options, known func() bool) error {
 	u, err := url.Parse(w.URL)
 	if err != nil {
-		return errors.New("the URL of the webhook is not valid")
+		return errInvalidURL
 	}
 	if port := portOf(u); !r.named(u.Hostname(), port) {
 		return errNotNamed(u.Hostname(), port)
 	}
-	if w.SecretEnv == "" {
-		return nil
+	if _, err := r.endpointOf(w); err != nil || w.SecretEnv == "" {
+		return err
 	}
-	if !slices.Contains(r.secrets, w.SecretEnv) && !known() {
+	if !r.lists(w.SecretEnv) && !known() {
 		return fmt.Errorf(`"secret_env" may not use the environment variable %s of this node: add it to --webhook-env`,
 			w.SecretEnv)
 	}
@@ -150,22 +146,18 @@ func (r *Receivers) check(w *options, known func() bool) error {
 // theirs, except the settings of the node, which have its tokens.
 func (r *Receivers) secret(name string) (string, error) {
 	setting := strings.HasPrefix(name, "LEAT_") || strings.HasPrefix(name, "RF_")
-	if setting && !slices.Contains(r.secrets, name) {
+	if setting && !r.lists(name) {
 		return "", fmt.Errorf("\"secret_env\" may not use the setting %s of this node", name)
 	}
 	secret := r.getenv(name)
 	if secret == "" {
-		return "", errNoSecret(name)
+		return "", errNotSet("secret_env", name)
 	}
 	return secret, nil
 }
 
 func errNotNamed(host, port string) error {
 	return fmt.Errorf("this node does not allow webhooks to %s: add it to --webhook-allow", net.JoinHostPort(host, port))
-}
-
-func errNoSecret(name string) error {
-	return fmt.Errorf("the environment variable %s, which \"secret_env\" names, is not set on this node", name)
 }
 
 // connect dials an address of a host that may be reached.

@@ -32,9 +32,14 @@ var Kind = sink.Kind{
 			Doc: "the number of rows per request, at most 1000; default 100. A request is sent when it is full, or " +
 				"after a second",
 			Value: "${1:100}"},
-		{Name: "headers", Doc: "further headers, such as `{\"Authorization\": \"Bearer …\"}`. Everyone who may read the " +
-			"query can see them",
+		{Name: "headers", Doc: "further headers, such as `{\"Authorization\": \"Bearer …\"}`. Their values are " +
+			"[masked](#secrets-of-webhooks)",
 			Value: `{ "${}": "" }`},
+		{Name: "headers_env", Doc: "further headers, each with the node's environment variable that has its value",
+			Value: `{ "${}": "" }`},
+		{Name: "url_env", Doc: "the node's environment variable with the whole URL. `webhook` then has only its scheme " +
+			"and host",
+			Value: `"${}"`},
 		{Name: "secret_env", Doc: "the node's environment variable with the key for signing requests. The node has to " +
 			"[allow it](../operations/security.md#webhooks)",
 			Value: `"${}"`},
@@ -45,10 +50,12 @@ var Kind = sink.Kind{
 
 // options are the members of a sink to a webhook.
 type options struct {
-	URL       string
-	Batch     int               // maximum number of rows in a request
-	Headers   map[string]string // headers of each request, in addition to those of the sink itself
-	SecretEnv string            // environment variable with the key of the signatures; "" = requests are not signed
+	URL        string
+	Batch      int               // maximum number of rows in a request
+	Headers    map[string]string // headers of each request, in addition to those of the sink itself
+	SecretEnv  string            // environment variable with the key of the signatures; "" = requests are not signed
+	URLEnv     string            // environment variable with the URL, which has the origin of URL; "" = none
+	HeadersEnv map[string]string // further headers, with the environment variables that have their values
 }
 
 // Origin returns the part of the URL that is not secret.
@@ -57,8 +64,10 @@ func (w *options) Origin() string {
 	if err != nil {
 		return ""
 	}
-	return u.Scheme + "://" + u.Host
+	return originOf(u)
 }
+
+func originOf(u *url.URL) string { return u.Scheme + "://" + u.Host }
 
 const (
 	defaultWebhookBatch = 100
@@ -92,45 +101,69 @@ func readWebhook(r *spec.Reader, n *spec.Node) sink.Target {
 			w.Batch = int(m.Value.Int())
 		}
 	}
-	if m := n.Member("secret_env"); m != nil {
-		if text, ok := r.Text(m); ok {
-			w.SecretEnv = text
-			if !variableName.MatchString(text) {
-				r.Invalid(m, `"secret_env" has to be the name of an environment variable, not the secret itself`)
-			}
-		}
+	w.SecretEnv, w.URLEnv = readVariable(r, n.Member("secret_env")), readVariable(r, n.Member("url_env"))
+	if w.URLEnv != "" && w.Origin() != "" && !strings.EqualFold(strings.TrimSuffix(w.URL, "/"), w.Origin()) {
+		r.Invalid(at, `with "url_env", "webhook" has only the scheme and the host, like https://hooks.example.com`)
 	}
-	w.Headers = readHeaders(r, n.Member("headers"))
+	w.Headers = readHeaders(r, n.Member("headers"), func(m *spec.Node) string {
+		text, _ := r.Text(m)
+		if hasControl(text) {
+			r.Invalid(m, "the value of header %s has a control character", http.CanonicalHeaderKey(m.Name))
+		}
+		return text
+	})
+	w.HeadersEnv = readHeaders(r, n.Member("headers_env"), func(m *spec.Node) string {
+		if _, twice := w.Headers[http.CanonicalHeaderKey(m.Name)]; twice {
+			r.Invalid(m, `the header %s is also in "headers"`, m.Name)
+		}
+		return readVariable(r, m)
+	})
+	address := w.URL
+	if w.URLEnv != "" {
+		address = w.Origin() + " $" + w.URLEnv
+	}
 	t := sink.Target{
-		Kind: "webhook", Name: w.Origin(), Address: w.URL, Refuses: true, Urgent: true, Options: w,
+		Kind: "webhook", Name: w.Origin(), Address: address, Refuses: true, Urgent: true, Options: w,
 		Settings: map[string]any{"batch": w.Batch}, Manner: ", up to " + strconv.Itoa(w.Batch) + " rows at once",
 	}
 	sink.ReadWithdrawals(r, n, &t)
 	return t
 }
 
-func readHeaders(r *spec.Reader, n *spec.Node) map[string]string {
+// readVariable reads the name of an environment variable. n may be nil.
+func readVariable(r *spec.Reader, n *spec.Node) string {
+	if n == nil {
+		return ""
+	}
+	text, ok := r.Text(n)
+	if ok && !variableName.MatchString(text) {
+		r.Invalid(n, `%q has to be the name of an environment variable, not the secret itself`, n.Name)
+	}
+	return text
+}
+
+func hasControl(text string) bool {
+	return strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f })
+}
+
+// readHeaders reads an object with a member for each header. n may be nil.
+func readHeaders(r *spec.Reader, n *spec.Node, readValue func(*spec.Node) string) map[string]string {
 	if n == nil {
 		return nil
 	}
 	if n.Kind != codecs.Object || len(n.Children) > maxWebhookHeaders {
-		r.Invalid(n, `"headers" has to be an object with at most %d headers`, maxWebhookHeaders)
+		r.Invalid(n, `%q has to be an object with at most %d headers`, n.Name, maxWebhookHeaders)
 		return nil
 	}
 	headers := map[string]string{}
 	for _, m := range n.Children {
-		name := http.CanonicalHeaderKey(m.Name)
-		text, ok := r.Text(m)
-		switch {
-		case !ok:
+		switch name := http.CanonicalHeaderKey(m.Name); {
 		case !headerName.MatchString(m.Name):
 			r.Invalid(m, "%q is not a valid header name", m.Name)
 		case reservedHeaders[name]:
 			r.Invalid(m, "the header %s is set by the sink", name)
-		case strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
-			r.Invalid(m, "the value of header %s has a control character", name)
 		default:
-			headers[name] = text
+			headers[name] = readValue(m)
 		}
 	}
 	return headers

@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/howto"
+	"leat/internal/usertext"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
@@ -87,12 +89,12 @@ func (e *execution) statementOfQuery(ctx context.Context, name string) (string, 
 		return "", err
 	}
 	v := cmp.Or(q.Rebuild, q)
-	if v.Sinks != nil || v.Unreadable != nil { // the address of a sink may be a secret, which dashboards must not get
+	if v.Sinks != nil || v.Unreadable != nil { // dashboards need not know where else the rows go
 		if _, err := e.queries.SQL.Query(Limited(ctx, e.definer), name); err != nil {
 			return "", err
 		}
 	}
-	text, _ := StatementOf(v)
+	text, _ := statementOfSpec(v.Name, spec.Masked(v.Spec))
 	if text == "" {
 		return "", sqlstate.Errorf(sqlstate.WrongObjectType, "query %q is not written in SQL", name).
 			WithHint("%s shows its spec.", howto.ShowSpec.For(name))
@@ -101,25 +103,50 @@ func (e *execution) statementOfQuery(ctx context.Context, name string) (string, 
 }
 
 // StatementOf returns the CREATE MATERIALIZED VIEW for a version of a query, or "" if its spec has no "sql". exact says
-// that the statement gives the very same spec.
+// that the statement gives the very same spec. The statement has the secrets of the spec, see Masked.
 func StatementOf(v *catalogue.Query) (statement string, exact bool) {
+	return statementOfSpec(v.Name, v.Spec)
+}
+
+// Masked is spec.Masked for the text of a definition, which is a spec or a statement.
+func Masked(text string) string {
+	if json.Valid(usertext.PlainJSON([]byte(text))) {
+		return string(spec.Masked([]byte(text)))
+	}
+	list, _ := sql.Parse(text) // other texts, such as schemas, have no statements
+	for _, s := range list {
+		c, isView := s.Command.(*sql.CreateView)
+		if !isView {
+			continue
+		}
+		name := sqltable.NameOf(c.Name)
+		body, _, _ := specOf(c, name, c.Text) // an option that is refused leaves no body
+		if masked := spec.Masked(body); !bytes.Equal(masked, body) {
+			statement, _ := statementOfSpec(name, masked)
+			text = strings.Replace(text, s.Text, statement, 1)
+		}
+	}
+	return text
+}
+
+func statementOfSpec(name string, body []byte) (statement string, exact bool) {
 	var members map[string]json.RawMessage
-	text := spec.SQLOf(v.Spec)
-	if text == "" || json.Unmarshal(v.Spec, &members) != nil {
+	text := spec.SQLOf(body)
+	if text == "" || json.Unmarshal(body, &members) != nil {
 		return "", false
 	}
 	maps.DeleteFunc(members, func(name string, value json.RawMessage) bool {
 		return name == "name" || name == "sql" || string(value) == "null"
 	})
 	text, columns := withoutColumnNames(sqltext.Bare(text))
-	statement = sqltable.CreateMaterializedView(v.Name, columns, members, text)
+	statement = sqltable.CreateMaterializedView(name, columns, members, text)
 	list, err := sql.Parse(statement)
 	if err != nil {
 		return statement, false
 	}
 	c := list[0].Command.(*sql.CreateView)
-	again, _, err := specOf(c, v.Name, c.Text)
-	return statement, err == nil && spec.Differences(again, v.Spec) == nil
+	again, _, err := specOf(c, name, c.Text)
+	return statement, err == nil && spec.Differences(again, body) == nil
 }
 
 // withoutColumnNames reverses withColumnNames. It returns any other SELECT as it is, without names.

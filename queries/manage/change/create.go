@@ -35,6 +35,9 @@ func errAnotherSpec(name string, differences []string) error {
 func (s *Service) Create(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
+	if body, err = s.unmasked(ctx, body); err != nil {
+		return "", nil, false, err
+	}
 	sequence := s.catalogue.Sequence()
 	plan, text, warnings, err := s.compiler.compileLatest(ctx, body)
 	if err != nil {
@@ -143,6 +146,10 @@ func (s *Service) Delete(ctx context.Context, name string) error {
 // Validate checks a spec as Create does, and stores nothing. An error has the kind that Create would return, but always
 // the code "invalid_query", unless the caller lacks a permission.
 func (s *Service) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {
+	body, err := s.unmasked(ctx, body)
+	if err != nil {
+		return nil, err
+	}
 	if err := authz.CheckNewSpec(ctx, body, s.kinds); err != nil {
 		_, warnings, _, err := s.handleResentCreate(ctx, body, err)
 		return warnings, err

@@ -70,6 +70,9 @@ type Redefined struct {
 // reports which are still pending. Errors have a fault.Kind or a SQLSTATE: DependentObjectsStillExist if a dependent
 // would break, and ObjectNotInPrerequisiteState if a dependent would lose rows.
 func (s *Service) Redefine(ctx context.Context, change Redefinition) (result Redefined, err error) {
+	if change.Spec, err = s.unmasked(ctx, change.Spec); err != nil {
+		return result, err
+	}
 	var replaced, declared *sqltable.Definition // the declaration that is replaced, and the new one
 	var pending *pendingEdit
 	erased := false

@@ -72,6 +72,9 @@ func (s *Service) change(
 // compile compiles the spec. It leaves r.plan nil if it has finished the request, because the query already has the
 // spec, which is no longer valid.
 func (r *request) compile(ctx context.Context) (err error) {
+	if r.body, err = r.unmasked(ctx, r.body); err != nil {
+		return err
+	}
 	r.sequence = r.catalogue.Sequence()
 	var refusal error
 	if r.plan, r.text, r.warnings, refusal = r.compiler.compileLatest(ctx, r.body); refusal == nil {

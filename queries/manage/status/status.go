@@ -67,7 +67,7 @@ type Status struct {
 	Stale     *monitor.Stale  `json:"stale,omitempty"` // absent if the result is fresh
 	Warnings  spec.Warnings   `json:"warnings,omitempty"`
 	CreatedMs int64           `json:"created_ms"`
-	Spec      json.RawMessage `json:"spec"`
+	Spec      json.RawMessage `json:"spec"`          // with masks for the secrets of a webhook, as is Text
 	SQL       *SQLStatus      `json:"sql,omitempty"` // absent unless the spec has "sql"
 	// Table is true if the results are a changelog of a table: a result may replace or delete an earlier row, and the
 	// query's view holds the current rows.
@@ -267,10 +267,10 @@ const pausedBeforeStart = "the query was paused before it started, so it chooses
 // only if withAges is true, because computing them requires reading records.
 func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 	s := Status{
-		Name: q.Name, State: runner.StateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
-		Table:   q.Parsed != nil && q.Parsed.Rows.OverTables(),
+		Name: q.Name, State: runner.StateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs,
+		Spec: spec.Masked(q.Spec), Text: string(spec.Masked([]byte(q.Text))), CountsSince: q.Places.SinceMs(),
+		Table: q.Parsed != nil && q.Parsed.Rows.OverTables(), Node: sr.config.Runner.NodeOf(q.Shard),
 		Changes: q.Parsed != nil && q.Parsed.Rows.Changes != relation.AppendOnly,
-		Text:    q.Text, Node: sr.config.Runner.NodeOf(q.Shard), CountsSince: q.Places.SinceMs(),
 	}
 	if q.Unreadable == nil {
 		s.Touched, s.SQL = authz.TouchedByQuery(q), sqlStatus(q.Parsed)
