@@ -85,7 +85,7 @@ func retentionPolicy() transport.Members {
 }
 
 // set answers POST /broker/retention: the policy of a topic, of one of its partitions, or of all topics without a
-// policy of their own.
+// policy of their own. What the request omits stays as it is.
 func (h *retentionHandler) set(req *transport.Request, o *transport.Object) (a retentionAnswer, err error) {
 	var policy bus.Retention
 	if policy.TTLMs, err = bound(o, "ttl_ms"); err != nil {
@@ -131,7 +131,13 @@ func (h *retentionHandler) set(req *transport.Request, o *transport.Object) (a r
 		a.Partition = &partition
 	}
 	err = h.node.Writer(req).ChangeSettings(req.Deadline(), topic, partition, func(own *bus.TopicSettings) error {
-		changePolicy(&own.Retention, policy, o.Has("ttl_ms"), o.Has("max_bytes"))
+		own.Retention.Cleanup = cmp.Or(policy.Cleanup, own.Retention.Cleanup)
+		if o.Has("ttl_ms") {
+			own.Retention.TTLMs = policy.TTLMs
+		}
+		if o.Has("max_bytes") {
+			own.Retention.MaxBytes = policy.MaxBytes
+		}
 		a.TTLMs, a.MaxBytes = max(0, own.Retention.TTLMs), max(0, own.Retention.MaxBytes)
 		tiering.apply(own)
 		a.OwnTiering = ownTiering(tiersettings.Of(*own))
@@ -144,24 +150,6 @@ func (h *retentionHandler) set(req *transport.Request, o *transport.Object) (a r
 		a.Warnings = append(a.Warnings, h.tierWarnings(topic, partition)...)
 	}
 	return a, err
-}
-
-// changePolicy applies a request to a policy. hasTTL and hasBytes say which bounds the request names, even as null.
-//
-// The bounds of a request replace both old ones, and a request without bounds leaves them. As an exception, setting one
-// bound does not remove "for ever" from the other: the policy for all topics would then delete the records.
-func changePolicy(own *bus.Retention, asked bus.Retention, hasTTL, hasBytes bool) {
-	own.Cleanup = cmp.Or(asked.Cleanup, own.Cleanup)
-	if !hasTTL && !hasBytes {
-		return
-	}
-	if !hasTTL && asked.MaxBytes != 0 && own.TTLMs == bus.NoBound {
-		asked.TTLMs = bus.NoBound
-	}
-	if !hasBytes && asked.TTLMs != 0 && own.MaxBytes == bus.NoBound {
-		asked.MaxBytes = bus.NoBound
-	}
-	own.TTLMs, own.MaxBytes = asked.TTLMs, asked.MaxBytes
 }
 
 // bound reads a member of a retention policy. It returns bus.NoBound for 0, which keeps records forever, and 0 if the

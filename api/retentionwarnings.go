@@ -20,13 +20,10 @@ func retentionWarnings(n *node.Node, topic string, partition int32, request *tra
 	}
 	const stays = `the limit "%s":%d, which was set earlier for this topic or for all topics, still deletes records: ` +
 		"to keep them, repeat the change with %s"
-	// A request with nothing but null as limits asks for the more general policy.
-	inherits := (request.Has("ttl_ms") || request.Has("max_bytes")) &&
-		!request.HasValue("ttl_ms") && !request.HasValue("max_bytes")
-	if policy.TTLMs > 0 && !request.Has("ttl_ms") && !inherits {
+	if policy.TTLMs > 0 && !request.Has("ttl_ms") {
 		warnings = append(warnings, fmt.Sprintf(stays, "ttl_ms", policy.TTLMs, howto.NoTTL))
 	}
-	if policy.MaxBytes > 0 && !request.Has("max_bytes") && !inherits {
+	if policy.MaxBytes > 0 && !request.Has("max_bytes") {
 		warnings = append(warnings, fmt.Sprintf(stays, "max_bytes", policy.MaxBytes, howto.NoMaxBytes))
 	}
 	if partition != bus.AnyPartition {

@@ -14,9 +14,13 @@ func TestRetentionWarnings(t *testing.T) {
 		"only the cleanup":          {ttl, "retention", `{"topic":"t","cleanup":"delete"}`, `"ttl_ms":60000`, noTTL},
 		"both kinds of cleanup":     {ttl, "retention", `{"topic":"t","cleanup":"compact,delete"}`, `"ttl_ms":60000`, noTTL},
 		"compaction ignores limits": {ttl, "retention", `{"topic":"t","cleanup":"compact"}`, "", ""},
-		"the limit is replaced":     {ttl, "retention", `{"topic":"t","max_bytes":9}`, "", ""},
-		"the limit is named":        {ttl, "retention", `{"topic":"t","cleanup":"delete","ttl_ms":5}`, "", ""},
-		"the limits are inherited":  {`{"topic":"*","max_bytes":9}`, "retention", `{"topic":"t","ttl_ms":null}`, "", ""},
+		"the other limit": {
+			ttl, "retention", `{"topic":"t","max_bytes":9}`, `"ttl_ms":60000`, `{"topic":"t","ttl_ms":0,"max_bytes":9}`,
+		},
+		"the limit is named": {ttl, "retention", `{"topic":"t","cleanup":"delete","ttl_ms":5}`, "", ""},
+		"the limits are inherited": {
+			`{"topic":"*","max_bytes":9}`, "retention", `{"topic":"t","ttl_ms":null,"max_bytes":null}`, "", "",
+		},
 		"a limit of the topic": {
 			ttl, "retention", `{"topic":"t","partition":1,"max_bytes":0}`, `"ttl_ms":60000`,
 			`{"topic":"t","partition":1,"ttl_ms":0}`,

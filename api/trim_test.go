@@ -62,8 +62,8 @@ func TestRetention(t *testing.T) {
 		{`{"topic":"*","ttl_ms":1,"max_bytes":2}`, `{"ok":true,"topic":"*","partition":null,"ttl_ms":1,"max_bytes":2}`},
 		{`{"topic":"t","ttl_ms":0}`, `{"ok":true,"topic":"t","partition":null,"ttl_ms":0,"max_bytes":0,"warnings":[`},
 		{`{"topic":"t","ttl_ms":null,"max_bytes":0}`, `{"ok":true,"topic":"t","partition":null,"ttl_ms":0,"max_bytes":0,"warnings":[`},
-		{`{"topic":"t","partition":null,"ttl_ms":null}`, `{"ok":true,"topic":"t","partition":null,"ttl_ms":0,"max_bytes":0}`},
-		{`{"topic":"*","partition":null,"ttl_ms":null}`, `{"ok":true,"topic":"*","partition":null,"ttl_ms":0,"max_bytes":0}`},
+		{`{"topic":"t","partition":null,"ttl_ms":null,"max_bytes":null}`, `{"ok":true,"topic":"t","partition":null,"ttl_ms":0,"max_bytes":0}`},
+		{`{"topic":"*","partition":null,"ttl_ms":null,"max_bytes":null}`, `{"ok":true,"topic":"*","partition":null,"ttl_ms":0,"max_bytes":0}`},
 	} {
 		if a := s.do("POST", path, strings.NewReader(c.body)); !strings.HasPrefix(a.body, c.answer) {
 			t.Errorf("%s: got %s, want %s", c.body, a.body, c.answer)
@@ -106,10 +106,10 @@ func TestRetentionChangesNothingElse(t *testing.T) {
 		{"retention", `{"topic":"t","max_bytes":9}`, bus.Retention{TTLMs: forEver, MaxBytes: 9}},
 		{"retention", `{"topic":"t","cleanup":"compact,delete"}`, bus.Retention{TTLMs: forEver, MaxBytes: 9, Cleanup: both}},
 		{"topics", `{"name":"t","partitions":4,"compact":true}`, bus.Retention{TTLMs: forEver, MaxBytes: 9, Cleanup: both}},
-		{"retention", `{"topic":"t","ttl_ms":5}`, bus.Retention{TTLMs: 5, Cleanup: both}},
-		{"retention", `{"topic":"t","max_bytes":0}`, bus.Retention{MaxBytes: forEver, Cleanup: both}},
-		{"retention", `{"topic":"t","ttl_ms":5}`, bus.Retention{TTLMs: 5, MaxBytes: forEver, Cleanup: both}},
-		{"retention", `{"topic":"t","ttl_ms":null}`, bus.Retention{Cleanup: both}},
+		{"retention", `{"topic":"t","ttl_ms":5}`, bus.Retention{TTLMs: 5, MaxBytes: 9, Cleanup: both}},
+		{"retention", `{"topic":"t","max_bytes":0}`, bus.Retention{TTLMs: 5, MaxBytes: forEver, Cleanup: both}},
+		{"retention", `{"topic":"t","ttl_ms":null}`, bus.Retention{MaxBytes: forEver, Cleanup: both}},
+		{"retention", `{"topic":"t","max_bytes":null}`, bus.Retention{Cleanup: both}},
 	} {
 		s.want(200, "", "POST", "/broker/"+step.path, step.body)
 		if got := recorder.set[len(recorder.set)-1].policy; got != step.want {
@@ -150,8 +150,8 @@ func TestTierSettingsChangeOnlyWhenNamed(t *testing.T) {
 		{`"local_ms":5`, `"ttl_ms":7,"max_bytes":0,"local_ms":5}`, `"ttl_ms":7,"max_bytes":0,"local_ms":5,"local_bytes":0`},
 		{`"local_bytes":6`, `"local_ms":5,"local_bytes":6}`, `"ttl_ms":7,"max_bytes":0,"local_ms":5,"local_bytes":6`},
 		{`"tier":false`, `"local_bytes":6,"tier":false}`, `"local_ms":5,"local_bytes":6,"tier":false`},
-		{`"max_bytes":8`, `"tier":false}`, `"ttl_ms":0,"max_bytes":8,"local_ms":5,"local_bytes":6,"tier":false`},
-		{`"ttl_ms":null`, `"tier":false}`, `"ttl_ms":0,"max_bytes":0,"local_ms":5,"local_bytes":6,"tier":false`},
+		{`"max_bytes":8,"ttl_ms":null`, `"tier":false}`, `"ttl_ms":0,"max_bytes":8,"local_ms":5,"local_bytes":6,"tier":false`},
+		{`"max_bytes":null`, `"tier":false}`, `"ttl_ms":0,"max_bytes":0,"local_ms":5,"local_bytes":6,"tier":false`},
 		{`"local_ms":0,"tier":null`, `"local_ms":0,"local_bytes":6}`, `"local_ms":0,"local_bytes":6,"tier":true`},
 		{`"local_ms":null,"local_bytes":null`, `"max_bytes":0}`, day + `,"local_bytes":0,"tier":true`},
 		{`"partition":1,"local_ms":9`, `"local_ms":9}`, day},

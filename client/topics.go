@@ -136,6 +136,8 @@ type Retention struct {
 }
 
 // Tiering is a change of the settings that say when records move to the object store. A limit of 0 means none.
+	// Inherit makes the more general policy apply to the limits that are nil. It is implied if nothing else is set.
+	Inherit bool
 type Tiering struct {
 	LocalTTL   *time.Duration // the age from which records move
 	LocalBytes *int64         // how much of each partition stays on the disks
@@ -173,8 +175,7 @@ type Retained struct {
 	Tier       *bool  `json:"tier"`
 }
 
-// SetRetention replaces the limits of a topic or partition. If only Cleanup or Tiering is set, they stay as they are,
-// and setting one limit does not remove "no limit" from the other.
+// SetRetention changes the policy of a topic or partition.
 func (c *Client) SetRetention(ctx context.Context, r Retention) (set Retained, err error) {
 	policy := map[string]any{"topic": r.Topic}
 	if r.Partition != nil {
@@ -187,10 +188,11 @@ func (c *Client) SetRetention(ctx context.Context, r Retention) (set Retained, e
 		policy["max_bytes"] = *r.MaxBytes
 	}
 	r.Tiering.addTo(policy)
+	if r.Inherit || r == (Retention{Topic: r.Topic, Partition: r.Partition}) {
+		policy["ttl_ms"], policy["max_bytes"] = nil, nil
+	}
 	if r.Cleanup != "" {
 		policy["cleanup"] = r.Cleanup
-	} else if r.TTL == nil && r.MaxBytes == nil && r.Tiering == (Tiering{}) {
-		policy["ttl_ms"] = nil // takes the policy away
 	}
 	return post[Retained](ctx, c, "/broker/retention", policy)
 }

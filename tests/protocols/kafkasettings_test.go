@@ -42,12 +42,13 @@ func TestKafkaSettingsAndHTTP(t *testing.T) {
 		overHTTP string
 	}{
 		{"SET retention.bytes=50", "retention.bytes=50", `"cleanup":"delete","ttl_ms":1000,"max_bytes":50`},
-		{map[string]any{"ttl_ms": 0}, "retention.ms=-1", `"cleanup":"delete","ttl_ms":0,"max_bytes":0`},
+		{map[string]any{"ttl_ms": 0}, "retention.ms=-1 retention.bytes=50", `"cleanup":"delete","ttl_ms":0,"max_bytes":50`},
+		{map[string]any{"max_bytes": nil}, "retention.ms=-1", `"ttl_ms":0,"max_bytes":0`},
 		{"APPEND cleanup.policy=compact", "retention.ms=-1 cleanup.policy=delete,compact", `"cleanup":"compact,delete","ttl_ms":0`},
 		{map[string]any{"max_bytes": 60}, "retention.ms=-1 retention.bytes=60 cleanup.policy=delete,compact", `"ttl_ms":0,"max_bytes":60`},
 		{map[string]any{"cleanup": "delete"}, "retention.ms=-1 retention.bytes=60 cleanup.policy=delete", `"cleanup":"delete","ttl_ms":0`},
 		{"SET retention.ms=0, DELETE cleanup.policy", "retention.ms=0 retention.bytes=60", `"ttl_ms":1,`},
-		{map[string]any{"ttl_ms": nil}, "", `"cleanup":"delete","ttl_ms":1000,"max_bytes":0`},
+		{map[string]any{"ttl_ms": nil, "max_bytes": nil}, "", `"cleanup":"delete","ttl_ms":1000,"max_bytes":0`},
 	} {
 		switch change := step.change.(type) {
 		case string:

@@ -152,7 +152,7 @@ func TestTieredRetention(t *testing.T) {
 
 		// The first records of the next era have expired, but not its last ones.
 		p := s.partitions[0]
-		s.set(fmt.Sprint(`"ttl_ms":`, 2*3600_000+600_000))
+		s.set(fmt.Sprint(`"max_bytes":null,"ttl_ms":`, 2*3600_000+600_000))
 		firstMs := p.appendMs[p.from(1, p.eras[1])[0].offset]
 		s.Skip(time.UnixMilli(firstMs + 2*3600_000 + 600_000).Add(time.Minute).Sub(s.Nodes()[0].Clock.Now()))
 		s.awaitFirst(func(p *tieredPartition) int64 { return p.eras[2] })

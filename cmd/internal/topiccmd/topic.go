@@ -147,16 +147,14 @@ func newTopicDelete(s *cli.Session) *cobra.Command {
 const retentionHelp = `Limit the age (--ttl) and the size (--max-bytes) of each partition of a topic. Add --partition to
 set the limits of one partition, or use the topic '*' to set the default for all topics.
 
-Each call replaces both limits. If you omit one, a partition inherits that limit from its topic, and
-a topic inherits it from '*'. Only an earlier value of 0 (unlimited) is kept when you omit its flag.
-To remove the 0, set another value or use --inherit.
+A limit that you omit stays as it is. With --inherit, a partition gets it from its topic instead,
+and a topic from '*'.
 
 With --cleanup compact, the limits do not apply, and the topic keeps the newest record of each key.
 With --cleanup compact,delete, the topic is compacted and the limits apply too.
 
 If the nodes have --tier-to, records move to that object store after a day. --local-ttl,
---local-bytes and --tier change that. They stay as they are when you omit them, and leave the other
-limits alone.`
+--local-bytes and --tier change that.`
 
 func newTopicRetention(s *cli.Session) *cobra.Command {
 	var ttl time.Duration
@@ -177,7 +175,7 @@ func newTopicRetention(s *cli.Session) *cobra.Command {
   leat topic retention '*' --ttl 720h`,
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			flags := cmd.Flags()
-			policy := client.Retention{Topic: args[0], Cleanup: strings.ReplaceAll(cleanup, " ", "")}
+			policy := client.Retention{Topic: args[0], Inherit: inherit, Cleanup: strings.ReplaceAll(cleanup, " ", "")}
 			if flags.Changed("ttl") {
 				if ttl < 0 || ttl > 0 && ttl < time.Millisecond {
 					return cli.Usagef("--ttl has to be 0 or from 1ms on")
@@ -195,10 +193,7 @@ func newTopicRetention(s *cli.Session) *cobra.Command {
 				return err
 			}
 			bounds := policy.TTL != nil || policy.MaxBytes != nil || cleanup != "" || policy.Tiering != client.Tiering{}
-			switch {
-			case inherit && bounds:
-				return cli.Usagef("--inherit leaves both bounds to the wider policy: give it without the other flags")
-			case !inherit && !bounds:
+			if !inherit && !bounds {
 				return cli.Usagef("%q needs --ttl, --max-bytes, --cleanup or --inherit", cmd.CommandPath())
 			}
 			set, err := c.SetRetention(cmd.Context(), policy)
@@ -212,7 +207,7 @@ func newTopicRetention(s *cli.Session) *cobra.Command {
 	cli.SingleValued(c.Flags(), "partition")
 	c.Flags().StringVar(&cleanup, "cleanup", "", "how old records are removed: delete, compact or compact,delete")
 	cli.CommaList(c.Flags(), "cleanup")
-	c.Flags().BoolVar(&inherit, "inherit", false, "remove the limits, so that those of the topic or of '*' apply")
+	c.Flags().BoolVar(&inherit, "inherit", false, "take the limits that you omit from the topic or from '*'")
 	tiering.add(c)
 	return c
 }
