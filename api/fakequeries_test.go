@@ -246,6 +246,10 @@ func (f *fakeQueries) Delete(_ context.Context, name string) error {
 	return err
 }
 
+func (f *fakeQueries) CheckTopicDeletion(context.Context, ...string) error { return nil }
+
+func (f *fakeQueries) CheckSchemaDeletion(context.Context, string, []int) error { return nil }
+
 func (f *fakeQueries) Pause(_ context.Context, name string) error {
 	return f.alter(name, func(q *fakeQuery) { q.paused = true })
 }

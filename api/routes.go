@@ -77,7 +77,7 @@ func routeTable(h handlers) []route {
 	const reading, other = access.Admin | access.Produce | access.Consume, transport.AnyOther
 	producing := []string{"partition", "key", "idempotency_key", "timeout_ms", "timing", "mode", "acks", "subject",
 		"message", "ignore_unknown"}
-	const joined = transport.Joined
+	const joined, consent = transport.Joined, transport.AllowLoss
 	paging := []string{"offset", "start", "limit"}
 	const text, events = "text/plain", "application/x-ndjson text/event-stream"
 	return []route{
@@ -115,7 +115,8 @@ func routeTable(h handlers) []route {
 		{"GET", "/broker/topics/:topic", reading, nil, answers(h.topics.describe), "Describe a topic."},
 		{"PATCH", "/broker/topics/:topic", access.Admin, nil, answersTo(grownTopic(), h.topics.update),
 			"Add partitions to a topic."},
-		{"DELETE", "/broker/topics/:topic", access.Admin, nil, answers(h.topics.delete), "Delete a topic and its records."},
+		{"DELETE", "/broker/topics/:topic", access.Admin, []string{consent}, answers(h.topics.delete),
+			"Delete a topic and its records."},
 		{"GET", "/broker/topics/:topic/groups", access.Consume, []string{"limit", "after"}, answers(h.groups.list),
 			"List the groups of a topic with their offsets."},
 		{"DELETE", "/broker/topics/:topic/groups/:group", access.Consume, nil, answers(h.groups.delete),
@@ -196,13 +197,13 @@ func routeTable(h handlers) []route {
 		{"DELETE", "/kv/:namespace/*", access.KV, []string{"cas"}, answers(h.keys.Delete), "Delete a key."},
 
 		{"POST", "/sql", queries.SQLScopes,
-			[]string{"format", "timeout_ms", "notices", "await_sources", "allow_loss", "from_now"},
+			[]string{"format", "timeout_ms", "notices", "await_sources", consent, "from_now"},
 			sends[queries.SQLAnswer](h.sql.Execute).reads(queries.SQLRequest{}).or("application/x-ndjson text/csv"),
 			"Run SQL statements once."},
 
 		{"GET", "/definitions", access.Admin, []string{"prefix"}, answers(h.definitions.Export),
 			"Export the definitions of tables, plain views, queries, sources, topics and subjects as files."},
-		{"POST", "/definitions", access.Admin, []string{"prefix", "dry_run", "prune", "allow_loss", "from_now", "wait_ms"},
+		{"POST", "/definitions", access.Admin, []string{"prefix", "dry_run", "prune", consent, "from_now", "wait_ms"},
 			answers(h.definitions.Apply).reads(queries.DefinitionFiles{}),
 			"Compare the definitions with files, and make them match."},
 
@@ -219,7 +220,7 @@ func routeTable(h handlers) []route {
 			"Run a query spec once over all records and store nothing."},
 		{"GET", "/queries", access.Query, nil, answers(h.queries.List), "List the queries with their status."},
 		{"GET", "/queries/:query", access.Query, nil, answers(h.queries.Get), "The status of a query."},
-		{"PUT", "/queries/:query", access.Query, []string{"state", "node", "allow_loss", "dry_run"},
+		{"PUT", "/queries/:query", access.Query, []string{"state", "node", consent, "dry_run"},
 			sends[queries.Created](h.queries.Put).reads(querySpec{}).creates(),
 			"Start or change a query."},
 		{"POST", "/queries/:query/pause", access.Query, nil, answers(h.queries.Pause), "Pause a query."},
@@ -227,7 +228,7 @@ func routeTable(h handlers) []route {
 			"Resume a paused or failed query."},
 		{"POST", "/queries/:query/restart", access.Query, []string{"node"}, answers(h.queries.Restart),
 			"Run a query again from the start, with empty results."},
-		{"DELETE", "/queries/:query", access.Query, nil, answers(h.queries.Delete),
+		{"DELETE", "/queries/:query", access.Query, []string{consent}, answers(h.queries.Delete),
 			"Stop a query and delete its state and results."},
 		{"GET", "/queries/:query/plan", access.Query, []string{"format"}, sends[queries.Planned](h.queries.Plan).or(text),
 			"How a query runs."},
@@ -253,16 +254,16 @@ func routeTable(h handlers) []route {
 			"Check the spec of a source against its database."},
 		{"GET", "/sources", sources.Readers, nil, answers(h.sources.List), "List the sources with their status."},
 		{"GET", "/sources/:source", sources.Readers, nil, answers(h.sources.Get), "The status of a source."},
-		{"PUT", "/sources/:source", access.Admin, []string{"force"},
+		{"PUT", "/sources/:source", access.Admin, []string{"force", consent},
 			sends[sources.Accepted](h.sources.Put).reads(sources.Spec{}).creates(),
 			"Create a source, or add and remove tables."},
 		{"POST", "/sources/:source/pause", access.Admin, nil, answers(h.sources.Pause), "Pause a source."},
-		{"POST", "/sources/:source/resume", access.Admin, []string{"allow_loss"}, answers(h.sources.Resume),
+		{"POST", "/sources/:source/resume", access.Admin, []string{consent}, answers(h.sources.Resume),
 			"Resume a paused source, or its stopped topics."},
 		{"POST", "/sources/:source/copy", access.Admin, []string{"table" + transport.Repeated},
 			answers(h.sources.Copy).mayRead(sources.CopyRequest{}),
 			"Copy tables of a source again."},
-		{"DELETE", "/sources/:source", access.Admin, []string{"force", "keep_slot"},
+		{"DELETE", "/sources/:source", access.Admin, []string{"force", consent, "keep_slot"},
 			sends[sources.Deleted](h.sources.Delete).continues(),
 			"Delete a source and its topics, and drop its slot."},
 		{"GET", "/connections", access.Admin, nil, answers(h.sources.Connections),
@@ -276,7 +277,8 @@ func routeTable(h handlers) []route {
 		{"POST", "/subjects/:subject", schemas.Readers, []string{"deleted", "normalize", "format", "file", other},
 			registryAnswers(h.schemas.Lookup).reads(schemas.Draft{}),
 			"Find the version of a subject that has a schema."},
-		{"DELETE", "/subjects/:subject", access.Admin, []string{"permanent", other}, registryAnswers(h.schemas.DeleteSubject),
+		{"DELETE", "/subjects/:subject", access.Admin, []string{"permanent", consent, other},
+			registryAnswers(h.schemas.DeleteSubject),
 			"Delete the versions of a subject."},
 		{"GET", "/subjects/:subject/versions", schemas.Readers, []string{"deleted", "deletedOnly", "offset", "limit", other},
 			registryAnswers(h.schemas.Versions),
@@ -287,7 +289,7 @@ func routeTable(h handlers) []route {
 		{"GET", "/subjects/:subject/versions/:version", schemas.Readers, []string{"deleted", "format", other},
 			registryAnswers(h.schemas.Version),
 			"A version of a subject."},
-		{"DELETE", "/subjects/:subject/versions/:version", access.Admin, []string{"permanent", other},
+		{"DELETE", "/subjects/:subject/versions/:version", access.Admin, []string{"permanent", consent, other},
 			registryAnswers(h.schemas.DeleteVersion),
 			"Delete a version of a subject."},
 		{"GET", "/subjects/:subject/versions/:version/schema", schemas.Readers, []string{"deleted", "format", other},

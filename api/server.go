@@ -59,7 +59,7 @@ func New(c Config) (*transport.Server, error) {
 		profiles:  &profileHandler{on: c.Pprof},
 		cluster:   newClusterHandler(n, &c),
 		members:   &memberHandler{node: n},
-		topics:    &topicHandler{node: n, schemas: c.Schemas, limits: c.Limits},
+		topics:    &topicHandler{node: n, queries: c.Queries, schemas: c.Schemas, limits: c.Limits},
 		groups:    &groupHandler{node: n, shared: shared, dead: dead, lags: lags},
 		retention: &retentionHandler{node: n, tier: c.Tier},
 		produce: &produceHandler{
@@ -77,8 +77,8 @@ func New(c Config) (*transport.Server, error) {
 		definitions: queries.NewDefinitions(c.Definitions, c.Limits),
 		keys:        keys.New(n, spaces, c.Limits),
 		queries:     queries.New(n, c.Queries, tasks),
-		sources:     sources.New(n, c.Sources, queries.ReaderFilter(c.Queries)),
-		schemas:     schemas.New(c.Schemas),
+		sources:     sources.New(n, c.Sources, queries.ReaderFilter(c.Queries), queries.WithGrants),
+		schemas:     schemas.New(c.Schemas, c.Queries.CheckSchemaDeletion),
 
 		transactions: &transactionHandler{node: n, transactions: c.Transactions, now: c.Clock},
 	})

@@ -6,6 +6,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/node"
+	"leat/api/queries"
 	"leat/api/schemas"
 	"leat/api/transport"
 	"leat/codecs/registry"
@@ -16,6 +17,7 @@ import (
 
 // topicHandler answers the requests for topics.
 type topicHandler struct {
+	queries *queries.Service
 	node    *node.Node
 	schemas schemas.Registry
 	limits  node.Limits
@@ -218,6 +220,11 @@ func (h *topicHandler) delete(req *transport.Request) (a deletedTopic, err error
 	t, err := h.node.TopicOf(req, access.Admin)
 	if err != nil {
 		return a, err
+	}
+	if !t.Owned { // the deletion refuses those of sources with better advice
+		if err := h.queries.CheckTopicDeletion(req.Deadline(), req.Grants, t.Name); err != nil {
+			return a, err
+		}
 	}
 	return deletedTopic{Topic: t.Name}, h.node.Writer(req).DeleteTopic(req.Deadline(), t.Name)
 }

@@ -27,7 +27,7 @@ func (q Queries) On(node string) Queries {
 }
 
 // AllowingLoss returns queries whose Rebuild starts even if the spec is unchanged and rows may be lost or repeated.
-// Their Replace accepts such losses too.
+// Their Replace and Delete accept losses too.
 func (q Queries) AllowingLoss() Queries {
 	q.allowLoss = true
 	return q
@@ -297,9 +297,12 @@ func (q Queries) act(ctx context.Context, name, action string) (done Answer, err
 	return call[Answer](ctx, q.client, Request{Method: http.MethodPost, Path: Path("queries", name, action)})
 }
 
-// Delete stops a query and deletes its state and results.
+// Delete stops a query and deletes its state and results, after its sinks have written their rows. It fails with
+// "rows_lost" if they cannot, and with "has_dependents" if a view reads the query; see AllowingLoss.
 func (q Queries) Delete(ctx context.Context, name string) (done Answer, err error) {
-	return call[Answer](ctx, q.client, Request{Method: http.MethodDelete, Path: Path("queries", name)})
+	return call[Answer](ctx, q.client, Request{
+		Method: http.MethodDelete, Path: Path("queries", name), Query: setFlags(map[string]bool{"allow_loss": q.allowLoss}),
+	})
 }
 
 // Plan returns the plan of a query in the format json, text or mermaid.

@@ -178,14 +178,21 @@ func (s Schemas) check(ctx context.Context, subject, version string, r Request) 
 }
 
 // Delete deletes a version of a subject, or all versions if version is "", and returns the deleted numbers. The schemas
-// can still be read by ID. With permanent, Delete removes versions that are already deleted.
+// can still be read by ID. With permanent, Delete removes versions that are already deleted, unless queries or stored
+// records need them.
 func (s Schemas) Delete(ctx context.Context, subject, version string, permanent bool) (json.RawMessage, error) {
-	path, q := Path("subjects", subject), url.Values{}
+	return s.delete(ctx, subject, version, setFlags(map[string]bool{"permanent": permanent}))
+}
+
+// DeleteWithLoss is like Delete with permanent, but also removes versions that queries or stored records need.
+func (s Schemas) DeleteWithLoss(ctx context.Context, subject, version string) (json.RawMessage, error) {
+	return s.delete(ctx, subject, version, setFlags(map[string]bool{"permanent": true, "allow_loss": true}))
+}
+
+func (s Schemas) delete(ctx context.Context, subject, version string, q url.Values) (json.RawMessage, error) {
+	path := Path("subjects", subject)
 	if version != "" {
 		path += Path("versions", version)
-	}
-	if permanent {
-		q.Set("permanent", "true")
 	}
 	return s.client.Call(ctx, Request{Method: http.MethodDelete, Path: path, Query: q})
 }

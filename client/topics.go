@@ -118,17 +118,26 @@ func (c *Client) Topic(ctx context.Context, topic string) (detail Topic, err err
 	return get[Topic](ctx, c, Path("broker", "topics", topic), nil)
 }
 
-// DeleteTopic deletes a topic and its records.
+// DeleteTopic deletes a topic and its records. It fails with "has_dependents" if a query, table or view uses the topic.
 func (c *Client) DeleteTopic(ctx context.Context, topic string) (done Answer, err error) {
 	return call[Answer](ctx, c, Request{Method: http.MethodDelete, Path: Path("broker", "topics", topic)})
 }
 
-// Retention is a retention policy. If TTL or MaxBytes is nil, the more general policy applies; 0 means no limit.
+// DeleteTopicWithLoss is like DeleteTopic, but breaks what uses the topic.
+func (c *Client) DeleteTopicWithLoss(ctx context.Context, topic string) (done Answer, err error) {
+	return call[Answer](ctx, c, Request{
+		Method: http.MethodDelete, Path: Path("broker", "topics", topic), Query: url.Values{"allow_loss": {"1"}},
+	})
+}
+
+// Retention is a change of a retention policy. A limit that is nil stays as it is; 0 means no limit.
 type Retention struct {
 	Topic     string // "*" for every topic without a policy of its own
 	Partition *int   // nil for all
 	TTL       *time.Duration
 	MaxBytes  *int64 // of each partition
+	// Inherit makes the more general policy apply to the limits that are nil. It is implied if nothing else is set.
+	Inherit bool
 	// Cleanup is "delete", "compact", which keeps the newest record of each key instead of the bounds, or
 	// "compact,delete" for both. "" leaves it as it is.
 	Cleanup string
@@ -136,8 +145,6 @@ type Retention struct {
 }
 
 // Tiering is a change of the settings that say when records move to the object store. A limit of 0 means none.
-	// Inherit makes the more general policy apply to the limits that are nil. It is implied if nothing else is set.
-	Inherit bool
 type Tiering struct {
 	LocalTTL   *time.Duration // the age from which records move
 	LocalBytes *int64         // how much of each partition stays on the disks
@@ -181,6 +188,9 @@ func (c *Client) SetRetention(ctx context.Context, r Retention) (set Retained, e
 	if r.Partition != nil {
 		policy["partition"] = *r.Partition
 	}
+	if r.Inherit || r == (Retention{Topic: r.Topic, Partition: r.Partition}) {
+		policy["ttl_ms"], policy["max_bytes"] = nil, nil
+	}
 	if r.TTL != nil {
 		policy["ttl_ms"] = r.TTL.Milliseconds()
 	}
@@ -188,9 +198,6 @@ func (c *Client) SetRetention(ctx context.Context, r Retention) (set Retained, e
 		policy["max_bytes"] = *r.MaxBytes
 	}
 	r.Tiering.addTo(policy)
-	if r.Inherit || r == (Retention{Topic: r.Topic, Partition: r.Partition}) {
-		policy["ttl_ms"], policy["max_bytes"] = nil, nil
-	}
 	if r.Cleanup != "" {
 		policy["cleanup"] = r.Cleanup
 	}

@@ -8,6 +8,7 @@ import (
 
 	"leat/codecs/recordbatch"
 	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/log/bus"
 )
 
@@ -62,7 +63,7 @@ func codeOf(err error) int16 {
 		return kerr.TransactionalIDNotFound.Code
 	case "fenced":
 		return kerr.IllegalGeneration.Code
-	case "quota_exceeded", bus.CodeOwned:
+	case "quota_exceeded", bus.CodeOwned, loss.CodeDependents:
 		return kerr.PolicyViolation.Code
 	case bus.CodeTiered:
 		return kerr.InvalidConfig.Code

@@ -165,7 +165,18 @@ func (r *call) deleteNamed(ctx context.Context, name string) (bus.Topic, error) 
 		return bus.Topic{}, err
 	}
 	t, _ := r.server.config.Node.Topic(name)
+	if err := r.checkDeletion(ctx, t); err != nil {
+		return t, err
+	}
 	return t, r.server.config.Node.DeleteTopic(ctx, name)
+}
+
+// checkDeletion refuses the deletion of a topic that is in use. Kafka's protocol has no way to consent to it.
+func (r *call) checkDeletion(ctx context.Context, t bus.Topic) error {
+	if check := r.server.config.CheckDeletion; check != nil && !t.Owned {
+		return check(ctx, r.rights, t.Name)
+	}
+	return nil
 }
 
 // deleteByID deletes the topic with an ID. name is nil if there is none, or if the token does not cover it.
@@ -173,6 +184,9 @@ func (r *call) deleteByID(ctx context.Context, id topicID) (name *string, err er
 	t, err := r.findTopicByID(ctx, id)
 	if err != nil {
 		return nil, err
+	}
+	if err := r.checkDeletion(ctx, t); err != nil {
+		return &t.Name, err
 	}
 	err = r.server.config.Node.DeleteTopicByID(ctx, t.ID)
 	if fault.KindOf(err) == fault.NotFound {

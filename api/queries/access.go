@@ -122,8 +122,12 @@ func withSchemas(ctx context.Context, req *transport.Request) context.Context {
 
 // withLimits returns a context in which a query spec may only use the schemas and read the queries that the token may.
 func withLimits(ctx context.Context, req *transport.Request) context.Context {
-	grants := req.Grants
-	return authz.WithAccess(withSchemas(ctx, req), func(name string, t authz.Touched) error {
+	return WithGrants(withSchemas(ctx, req), req.Grants)
+}
+
+// WithGrants returns a context in which only the queries and tables that the grants cover may be read or named.
+func WithGrants(ctx context.Context, grants access.Grants) context.Context {
+	return authz.WithAccess(ctx, func(name string, t authz.Touched) error {
 		return checkTouched(grants, access.Query, name, t)
 	})
 }

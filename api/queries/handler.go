@@ -305,7 +305,10 @@ type Named struct {
 
 // Delete answers DELETE /queries/{name}.
 func (h *Handler) Delete(req *transport.Request) (a Warned, err error) {
-	if a.Named, err = h.change(req, "drop", h.queries.Changes.Delete); err == nil {
+	a.Named, err = h.change(req, "drop", func(_ context.Context, name string) error {
+		return h.queries.Changes.Delete(withLimits(req.Timeout(2*change.DrainTime), req), name)
+	})
+	if err == nil {
 		a.Warnings = h.queries.Changes.BrokenViews(withLimits(req.Deadline(), req), a.Name)
 	}
 	return a, err

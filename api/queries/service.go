@@ -67,7 +67,11 @@ type Changes interface {
 	AwaitBegin(ctx context.Context, name string) spec.Warnings
 	// Validate returns the errors that Create would return, but stores nothing.
 	Validate(ctx context.Context, body []byte) (spec.Warnings, error)
+	// Delete waits up to change.DrainTime for the sinks of the query.
 	Delete(ctx context.Context, name string) error
+	// CheckTopicDeletion and CheckSchemaDeletion return the error of loss.Check if a deletion would break something.
+	CheckTopicDeletion(ctx context.Context, topics ...string) error
+	CheckSchemaDeletion(ctx context.Context, subject string, ids []int) error
 	// Pause and Resume do nothing if the query is already paused or running. Restart always starts the query from the
 	// beginning, with empty results.
 	Pause(ctx context.Context, name string) error

@@ -50,7 +50,7 @@ func Errors() []Error {
 		{registry.CodeInvalidLevel, 42203, "There is no such level."},
 		{registry.CodeInvalidMode, 42204, "There is no such mode."},
 		{registry.CodeNotPermitted, 42205, "The subject's mode forbids the change."},
-		{registry.CodeReferenceExists, 42206, "Another schema refers to the version."},
+		{registry.CodeReferenceExists, 42206, "Another schema, a query or stored records need the version."},
 		{registry.CodeInvalidSubject, 42208, "A subject has 1 to 512 bytes of UTF-8 without control characters."},
 		{registry.CodeSchemaTooLarge, 42209, "The schema is over 1 MiB."},
 	}

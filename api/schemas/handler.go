@@ -56,10 +56,13 @@ type Registry interface {
 }
 
 // Handler answers the requests for schemas.
-type Handler struct{ schemas Registry }
+type Handler struct {
+	schemas       Registry
+	checkDeletion DeletionCheck
+}
 
 // New returns the handler for a registry.
-func New(r Registry) *Handler { return &Handler{schemas: r} }
+func New(r Registry, check DeletionCheck) *Handler { return &Handler{schemas: r, checkDeletion: check} }
 
 // Schema is a schema in an answer.
 type Schema struct {

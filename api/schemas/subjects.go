@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"leat/api/access"
 	"leat/api/transport"
 	"leat/codecs/registry"
 )
@@ -94,23 +93,5 @@ func (h *Handler) ReferencedBy(req *transport.Request) ([]int, error) {
 	subject, number, deleted := a.subject(Readers), a.version(), a.flag("deleted")
 	return askPage(&a, func(ctx context.Context) ([]int, error) {
 		return h.schemas.ReferencedBy(ctx, subject, number, deleted)
-	})
-}
-
-// DeleteSubject answers DELETE /subjects/{subject}.
-func (h *Handler) DeleteSubject(req *transport.Request) ([]int, error) {
-	a := arguments{Request: req}
-	subject, permanent := a.subject(access.Admin), a.flag("permanent")
-	return ask(&a, func(ctx context.Context) ([]int, error) {
-		return h.schemas.DeleteSubject(ctx, subject, permanent)
-	})
-}
-
-// DeleteVersion answers DELETE /subjects/{subject}/versions/{version}.
-func (h *Handler) DeleteVersion(req *transport.Request) (int, error) {
-	a := arguments{Request: req}
-	subject, number, permanent := a.subject(access.Admin), a.version(), a.flag("permanent")
-	return ask(&a, func(ctx context.Context) (int, error) {
-		return h.schemas.DeleteVersion(ctx, subject, number, permanent)
 	})
 }

@@ -39,15 +39,21 @@ const databaseTime = time.Minute
 // HideReaders removes the names of the queries that the grants do not cover from an error.
 type HideReaders func(access.Grants, error) error
 
+// Limit returns a context in which errors name only the tables and views that the grants cover.
+type Limit func(context.Context, access.Grants) context.Context
+
 // Handler answers the requests.
 type Handler struct {
 	node    *node.Node
 	sources Service
 	hide    HideReaders
+	limit   Limit
 }
 
 // New returns the handler for the sources of a node.
-func New(n *node.Node, sources Service, hide HideReaders) *Handler { return &Handler{n, sources, hide} }
+func New(n *node.Node, sources Service, hide HideReaders, limit Limit) *Handler {
+	return &Handler{n, sources, hide, limit}
+}
 
 // covers returns an error unless the token covers a source or a connection. The prefix of a token has to cover the name
 // followed by a dot, and so all topics that a source of this name can have.
@@ -117,7 +123,8 @@ func (h *Handler) Put(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	a, err := h.sources.PutIf(req.Timeout(databaseTime), s, force, string(req.Header("Leat-If-Spec")))
+	ctx := h.limit(req.Timeout(databaseTime), req.Grants)
+	a, err := h.sources.PutIf(ctx, s, force, string(req.Header("Leat-If-Spec")))
 	if err != nil {
 		return h.hide(req.Grants, err)
 	}
@@ -245,7 +252,7 @@ func (h *Handler) Delete(req *transport.Request) (err error) {
 	if o.Abandon, err = req.Params.Flag("keep_slot"); err != nil {
 		return err
 	}
-	if a.Deleted, err = h.sources.Delete(req.Timeout(databaseTime), a.Name, o); err != nil {
+	if a.Deleted, err = h.sources.Delete(h.limit(req.Timeout(databaseTime), req.Grants), a.Name, o); err != nil {
 		return h.hide(req.Grants, err)
 	}
 	if !a.Deleted.Deleted {

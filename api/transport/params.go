@@ -23,6 +23,10 @@ const (
 	// AnyOther in the parameters of a route means that unknown parameters are ignored instead of refused.
 	AnyOther = "*"
 
+	// AllowLoss is the parameter with which a client consents to losses. If a route has it, the contexts of its requests
+	// carry the value, see package loss.
+	AllowLoss = "allow_loss"
+
 	// MaxParams is the largest number of parameters that a route may have.
 	MaxParams = 20
 )

@@ -18,6 +18,7 @@ import (
 	"leat/codecs"
 	"leat/internal/arrival"
 	"leat/internal/fault"
+	"leat/internal/loss"
 )
 
 // Media types of responses.
@@ -48,6 +49,8 @@ type Request struct {
 	uploaded    string            // name of the file in that field
 	isWholeForm bool              // see WholeForm
 	isDownload  bool              // see Download
+	canConsent  bool              // the route has the parameter AllowLoss
+	consents    bool              // its value
 	secret      bool              // see HideBody
 	audited     []any             // see Administers
 	trailer     func() string     // see SetTrailer
@@ -169,6 +172,9 @@ func (r *Request) AtEnd(end func()) { r.ends = append(r.ends, end) }
 func (r *Request) Timeout(d time.Duration) context.Context {
 	ctx, end := context.WithTimeout(r.stamped(r.server.base), d)
 	r.AtEnd(end)
+	if r.canConsent {
+		return loss.WithConsent(ctx, r.consents)
+	}
 	return ctx
 }
 

@@ -31,6 +31,8 @@ type Route struct {
 	Diskless bool
 	// HasEffects is true for a GET route that changes something. A link on another site must not call it.
 	HasEffects bool
+
+	canConsent bool // Params has AllowLoss
 }
 
 // Handle adds all routes, once, before the server runs. A GET route also answers HEAD. If several routes match a path,
@@ -74,6 +76,7 @@ func Pattern(path string) string {
 }
 
 func (s *Server) handler(route Route) fiber.Handler {
+	route.canConsent = slices.Contains(route.Params, AllowLoss)
 	answered := s.config.Count(route.Method + " " + Pattern(route.Path))
 	return func(h *fiber.Ctx) error {
 		r, _ := s.requests.Get().(*Request)
@@ -111,6 +114,11 @@ func (r *Request) run(route *Route) error {
 	if request := r.http.Context(); bytes.IndexByte(request.RequestURI(), '?') >= 0 {
 		r.Params, err = parseParams(request.URI().QueryString(), route.Params)
 		if err != nil && route.Scope != access.Public {
+			return err
+		}
+	}
+	if r.canConsent = route.canConsent; r.canConsent {
+		if r.consents, err = r.Params.Flag(AllowLoss); err != nil {
 			return err
 		}
 	}

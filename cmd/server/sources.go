@@ -24,6 +24,7 @@ func (e *runningNode) wireSources(c Settings, subjects *registry.Registry, logge
 		NodeName: c.NodeID, Topics: own.Topics, Docs: own.Documents, Stores: e.stores,
 		Kinds: kinds, Memory: e.memory.Pool(memory.QueryBuffers),
 		Readers:        e.manager.Dependencies.TopicReaders,
+		CheckDeletion:  e.manager.Changes.CheckTopicDeletion,
 		Unread:         e.manager.Replays.Unread,
 		MaxRecordBytes: c.Limits.WithDefaults().RecordBytes,
 	})

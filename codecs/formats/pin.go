@@ -2,6 +2,7 @@ package formats
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"leat/codecs/registry"
@@ -34,6 +35,12 @@ func pinWithMessage(text, message string) string {
 
 // PinnedSubject returns the subject of a pin, "" if its schema is not registered.
 func PinnedSubject(pin string) string { return parsePin(pin).subject }
+
+// PinnedID returns the ID of the schema of a pin, 0 if it is not registered.
+func PinnedID(pin string) int {
+	id, _ := strconv.Atoi(parsePin(pin).id)
+	return id
+}
 
 // PinnedMessage returns the inferred message of a pin, or "".
 func PinnedMessage(pin string) string { return parsePin(pin).message }

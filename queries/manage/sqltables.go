@@ -96,14 +96,14 @@ func (st *SQL) Query(ctx context.Context, name string) (*catalogue.Query, error)
 }
 
 // Undeclare drops a declared table or view. If a topic was created with the table, Undeclare deletes the topic too, and
-// fails if a query reads it.
+// fails if a query reads or writes it.
 func (st *SQL) Undeclare(ctx context.Context, name string) error {
 	return st.tables.Undeclare(ctx, name, func(topic string) error {
-		readers, err := st.dependencies.TopicReaders([]string{topic})
+		readers, err := st.dependencies.TopicUsers([]string{topic})
 		if readers == nil {
 			return err
 		}
 		return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop table %s because other objects depend on it",
-			name).WithHint("Drop the queries that read it first.")
+			name).WithHint("Drop the queries that read or write it first.")
 	})
 }

@@ -83,7 +83,7 @@ func (m *Manager) wireCalls(dryRun bool) {
 		Topics: c.Topics, Docs: c.Docs, Catalogue: m.catalogue, Runner: m.Runner, Statuses: m.Status,
 	})
 	m.Changes = change.New(change.Config{
-		Topics: c.Topics, Docs: c.Docs, Sinks: c.Sinks, SinkKinds: c.SinkKinds, Formats: c.Formats,
+		Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Sinks: c.Sinks, SinkKinds: c.SinkKinds, Formats: c.Formats,
 		StateBytes: c.StateBytes, MirrorSources: c.MirrorSources, Node: c.node(), Catalogue: m.catalogue, Tables: m.Tables,
 		Dependencies: m.Dependencies, Writers: m.writers, Statuses: m.Status, Runner: m.Runner, Require: c.Require,
 	})

@@ -59,7 +59,10 @@ type Config struct {
 	WidestRowType func(ctx context.Context) (*codecs.Type, error)
 	Query         // needed for sinks to files, and with Tables
 	// Ended is closed when the query has completed or failed, so that rows need not wait for others. It may be nil.
-	Ended   <-chan struct{}
+	Ended <-chan struct{}
+	// Flush returns the offset before which rows must not wait for others, and a channel that is closed when that may have
+	// changed. It may be nil.
+	Flush   func() (before log.Offset, changed <-chan struct{})
 	Healthy func() // called after each write, and when nothing is left to write
 	// Sweeper is nil unless the view of the query defines the keys of the target.
 	Sweeper Sweeper

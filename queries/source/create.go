@@ -94,7 +94,7 @@ func (m *Manager) PutIf(ctx context.Context, s Spec, force bool, digest string) 
 		if force {
 			return nil
 		}
-		return m.CheckUnread(slices.DeleteFunc(old.Topics(), next.Owns))
+		return m.checkUnused(ctx, slices.DeleteFunc(old.Topics(), next.Owns))
 	})
 }
 

@@ -52,7 +52,7 @@ func (m *Manager) Delete(ctx context.Context, name string, o DeleteOptions) (Del
 		case old.Deletion != nil && (old.Deletion.Abandon || !o.Abandon):
 			return old, nil
 		case old.Deletion == nil && !o.Force:
-			if err := m.CheckUnread(old.Topics()); err != nil {
+			if err := m.checkUnused(ctx, old.Topics()); err != nil {
 				return nil, err
 			}
 		}

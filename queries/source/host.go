@@ -8,6 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/internal/suggest"
 	"leat/queries/node/supervisor"
 )
@@ -75,6 +76,17 @@ func (h *Host) CheckUnread(topics []string) error {
 	return fault.New(fault.Conflict, "source_has_readers", `this would delete topics that queries read: "%s". Delete `+
 		"these queries first, or repeat the call with %s, which makes them fail",
 		strings.Join(names, `", "`), howto.Force).With("readers", names)
+}
+
+// checkUnused is like CheckUnread, and also refuses to break views. It accepts both if the caller consents to losses.
+func (h *Host) checkUnused(ctx context.Context, topics []string) error {
+	if loss.Allowed(ctx) || len(topics) == 0 {
+		return nil
+	}
+	if err := h.CheckUnread(topics); err != nil || h.CheckDeletion == nil {
+		return err
+	}
+	return h.CheckDeletion(ctx, topics...)
 }
 
 // NoteRun notes that a run of a source may be about to create what Dropper.Drop removes.

@@ -47,6 +47,8 @@ type Config struct {
 	Kinds    []Kind
 	// Readers returns the names of the queries that read one of the topics, sorted. It may be nil.
 	Readers func(topics []string) ([]string, error)
+	// CheckDeletion returns the error of loss.Check if deleting the topics would break something. It may be nil.
+	CheckDeletion func(ctx context.Context, topics ...string) error
 	// Unread returns the running query that is furthest behind in each partition of the topics that has one. The map is
 	// never nil. Only sources with mirrored topics need it.
 	Unread         func(topics []string) map[bus.TopicPartition]Unread

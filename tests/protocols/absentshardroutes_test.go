@@ -226,7 +226,7 @@ func sourceTrials() []routeTrial {
 func deletionTrials() []routeTrial {
 	return []routeTrial{
 		{request: "DELETE /subjects/{subject}/versions/{version}"},
-		{request: "DELETE /subjects/{subject}?permanent=true"},
+		{request: "DELETE /subjects/{subject}?permanent=true&allow_loss=1"},
 		{request: "DELETE /queries/{query}"},
 		{request: "DELETE /kv/{namespace}/{key}"},
 		{request: "POST /broker/delete-before", body: `{"topic":"flights","partition":0,"before_offset":2}`, has: `"deleted_count":2`},

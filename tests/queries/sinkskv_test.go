@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"context"
 
+	"leat/internal/loss"
 	"leat/log/bus"
 	"leat/queries/manage"
 	"leat/queries/node/supervisor"
@@ -114,7 +116,8 @@ func TestKVSinkIsStopped(t *testing.T) {
 		if s := m.status("q"); len(s.Sinks) != 1 || s.Sinks[0].Written != 0 {
 			t.Fatalf("status %+v", s)
 		}
-		m.must(m.Changes.Delete)
+		wantFault(t, m.Changes.Delete(t.Context(), "q"), loss.CodeRows, nil, "has yet to write 1 of its rows")
+		m.must(func(ctx context.Context, name string) error { return m.Changes.Delete(loss.WithConsent(ctx, true), name) })
 		m.stop()
 		b.Interfere(nil)
 		rows := 0

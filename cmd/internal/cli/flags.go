@@ -81,7 +81,7 @@ func ZoneFlag(flags *pflag.FlagSet, dir *string) {
 
 // AllowLossFlag adds --allow-loss.
 func AllowLossFlag(flags *pflag.FlagSet, value *bool) {
-	flags.BoolVar(value, "allow-loss", false, "make a change even if records or rows are lost by it")
+	flags.BoolVar(value, "allow-loss", false, "make the change even if it loses data or breaks a dependent")
 }
 
 // FromNowFlag adds --from-now.

@@ -368,6 +368,7 @@ func newQueryPlan(s *cli.Session) *cobra.Command {
 func newQueryActions(s *cli.Session) []*cobra.Command {
 	var commands []*cobra.Command
 	var node string
+	var allowLoss bool
 	for _, action := range []struct {
 		name, short, outcome string
 		do                   func(queries client.Queries, ctx context.Context, name string) (client.Answer, error)
@@ -382,7 +383,11 @@ func newQueryActions(s *cli.Session) []*cobra.Command {
 			Short:   action.short,
 			Example: "  leat query " + action.name + " delays_by_day",
 			RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-				done, err := action.do(c.Queries().On(node), cmd.Context(), args[0])
+				queries := c.Queries().On(node)
+				if allowLoss {
+					queries = queries.AllowingLoss()
+				}
+				done, err := action.do(queries, cmd.Context(), args[0])
 				var answer struct{ Warnings []string }
 				if json.Unmarshal(done.JSON(), &answer) == nil {
 					s.Warn(answer.Warnings...)
@@ -396,6 +401,9 @@ func newQueryActions(s *cli.Session) []*cobra.Command {
 				})
 			}),
 		})
+		if action.name == "delete" {
+			cli.AllowLossFlag(commands[len(commands)-1].Flags(), &allowLoss)
+		}
 		if action.name == "restart" {
 			nodeFlag(commands[len(commands)-1], &node, "the node with the least load")
 		}

@@ -153,26 +153,33 @@ schema is incompatible, the command prints the reasons and exits with code 4.`,
 }
 
 func newSchemaDelete(s *cli.Session) *cobra.Command {
-	var permanent bool
+	var permanent, allowLoss bool
 	c := &cobra.Command{
 		Use:   "delete SUBJECT [VERSION]",
 		Short: "Delete a subject, or one of its versions",
 		Long: `Delete a subject, or one of its versions. This only hides the versions, so records that use their
 schemas can still be read.
 
-To remove the versions for good, run the command again with --permanent. Their records then become
-unreadable, unless another subject has the same schema.`,
+To remove the versions for good, run the command again with --permanent. That is refused while a query
+or stored records need them, unless you add --allow-loss.`,
 		Example: "  leat schema delete station-value\n  leat schema delete station-value --permanent",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			how := "deleted"
 			if permanent {
 				how = "deleted for good"
 			}
-			body, err := c.Schemas().Delete(cmd.Context(), args[0], secondArg(args), permanent)
+			var body json.RawMessage
+			var err error
+			if permanent && allowLoss {
+				body, err = c.Schemas().DeleteWithLoss(cmd.Context(), args[0], secondArg(args))
+			} else {
+				body, err = c.Schemas().Delete(cmd.Context(), args[0], secondArg(args), permanent)
+			}
 			return s.PrintResponse(body, err, output.Line("%s of %s: %s", how, args[0], strings.Trim(string(body), "[]")))
 		}),
 	}
 	c.Flags().BoolVar(&permanent, "permanent", false, "permanently remove versions that are already deleted")
+	cli.AllowLossFlag(c.Flags(), &allowLoss)
 	return c
 }
 

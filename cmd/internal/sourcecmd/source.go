@@ -266,7 +266,8 @@ drop the slot yourself. Nothing is deleted in Kafka.`,
 			return err
 		}),
 	}
-	c.Flags().BoolVar(&options.Force, "force", false, "delete the topics even if queries read them")
+	c.Flags().BoolVar(&options.Force, "force", false, "the same as --allow-loss")
+	cli.AllowLossFlag(c.Flags(), &options.Force)
 	c.Flags().BoolVar(&options.KeepSlot, "keep-slot", false, "leave the slot in the database, where it retains WAL")
 	return c
 }

@@ -132,6 +132,7 @@ the spec opens in your editor (VISUAL or EDITOR).`,
 	c.Flags().StringArrayVar(&tables.add, "add", nil, "table or Kafka topic to add; can be repeated")
 	c.Flags().StringArrayVar(&tables.remove, "remove", nil, "table or Kafka topic to remove; can be repeated")
 	tables.register(c)
-	c.Flags().BoolVar(&force, "force", false, "delete the topics of removed tables even if queries read them")
+	c.Flags().BoolVar(&force, "force", false, "the same as --allow-loss")
+	cli.AllowLossFlag(c.Flags(), &force)
 	return c
 }

@@ -133,15 +133,23 @@ func newTopicDescribe(s *cli.Session) *cobra.Command {
 }
 
 func newTopicDelete(s *cli.Session) *cobra.Command {
-	return &cobra.Command{
+	var allowLoss bool
+	c := &cobra.Command{
 		Use:     "delete TOPIC",
 		Short:   "Delete a topic and its records",
+		Long:    "Delete a topic and its records. That is refused while a query, a table or a view uses the topic.",
 		Example: "  leat topic delete flights",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			done, err := c.DeleteTopic(cmd.Context(), args[0])
+			remove := c.DeleteTopic
+			if allowLoss {
+				remove = c.DeleteTopicWithLoss
+			}
+			done, err := remove(cmd.Context(), args[0])
 			return s.PrintResponse(done.JSON(), err, output.Line("topic %s is deleted", args[0]))
 		}),
 	}
+	cli.AllowLossFlag(c.Flags(), &allowLoss)
+	return c
 }
 
 const retentionHelp = `Limit the age (--ttl) and the size (--max-bytes) of each partition of a topic. Add --partition to

@@ -158,8 +158,8 @@ func (t *writer) Write(ctx context.Context, _ log.Offset) error {
 	return t.checkRun(ctx, first) // another query may have begun at the same time
 }
 
-// await returns the end of the next batch once it is large or old enough, or no more rows can come. The age of a row
-// counts from its commit, so that restarts do not delay it.
+// await returns the end of the next batch once it is large or old enough, is flushed, or no more rows can come. The age
+// of a row counts from its commit, so that restarts do not delay it.
 func (t *writer) await(ctx context.Context) (end log.Offset, err error) {
 	wait := t.every
 	if ms, ok := output.TimeAt(t.Logs, t.LogTopic(), 0, t.saved.From); ok {
@@ -167,6 +167,11 @@ func (t *writer) await(ctx context.Context) (end log.Offset, err error) {
 	}
 	timer, due, size := t.Clock.After(max(0, wait)), wait <= 0, 0
 	for end = t.saved.From; ; {
+		var flushBefore log.Offset
+		var flushed <-chan struct{}
+		if t.Flush != nil {
+			flushBefore, flushed = t.Flush()
+		}
 		own, err := t.Partition()
 		if err != nil {
 			return 0, err
@@ -177,7 +182,7 @@ func (t *writer) await(ctx context.Context) (end log.Offset, err error) {
 					size += len(value)
 				}
 			})
-		if err != nil || due || size >= t.maxBytes || end >= t.End {
+		if err != nil || due || t.saved.From < flushBefore || size >= t.maxBytes || end >= t.End {
 			return end, err
 		}
 		grown, err := t.Logs.Wait(t.LogTopic(), 0, end)
@@ -186,6 +191,7 @@ func (t *writer) await(ctx context.Context) (end log.Offset, err error) {
 		}
 		select {
 		case <-grown:
+		case <-flushed:
 		case <-t.watchSweep(ctx):
 		case <-timer:
 			due = true

@@ -144,13 +144,13 @@ func (d *dropping) checkTable(ctx context.Context, name string) (deleted string,
 	return deleted, d.administer(table.Name, table.Topic)
 }
 
-// dependents returns the objects that name an object, or read the topic that goes with it.
+// dependents returns the objects that name an object, or use the topic that goes with it.
 func (d *dropping) dependents(ctx context.Context, o object, topic string) (list []object, err error) {
 	var readers []string
 	if o.kind == sql.KindMaterializedView {
 		readers, err = d.queries.Dependencies.Readers(o.name)
 	} else if topic != "" {
-		readers, err = d.queries.Dependencies.TopicReaders([]string{topic})
+		readers, err = d.queries.Dependencies.TopicUsers([]string{topic})
 	}
 	for _, name := range append(readers, d.queries.Dependencies.QueriesNaming(o.name)...) {
 		list = append(list, object{sql.KindMaterializedView, name})

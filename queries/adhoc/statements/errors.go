@@ -7,6 +7,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/queries/node/workload"
 	"leat/queries/sql/sqlstate"
 )
@@ -38,6 +39,8 @@ func (e *execution) explain(ctx context.Context, err error) error {
 	case f.Code == codeUnknownOutcome:
 		return faultState{f, sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "%s", f.Message).
 			WithHint("Check whether the statement has taken effect before you run it again.")}
+	case f.Code == loss.CodeDependents:
+		return faultState{f, &sqlstate.Error{Code: sqlstate.DependentObjectsStillExist, Message: f.Message}}
 	case f.Code == codeOverloaded:
 	case f.Code == codeNoQuorum && ctx.Err() == nil: // its cause is a deadline, but not that of the statement
 	case errors.Is(cmp.Or(context.Cause(ctx), err), context.DeadlineExceeded):

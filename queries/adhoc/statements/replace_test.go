@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/internal/loss"
 	"leat/internal/testenv"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
@@ -140,7 +141,7 @@ func TestBrokenDependents(t *testing.T) {
 		t.Errorf("the status has only the warnings %q", status.Warnings)
 	}
 	n.want(`CREATE OR REPLACE VIEW kept AS SELECT v FROM s WHERE v > 5; SELECT * FROM sums, pair`, "10|10|1")
-	if err := n.manager.Changes.Delete(t.Context(), "twice"); err != nil {
+	if err := n.manager.Changes.Delete(loss.WithConsent(t.Context(), true), "twice"); err != nil {
 		t.Fatal(err)
 	}
 	if got := n.manager.Changes.BrokenViews(t.Context(), "twice"); len(got) != 1 || !strings.Contains(got[0], `view "doubled"`) {

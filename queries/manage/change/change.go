@@ -21,7 +21,8 @@ import (
 
 // Config configures a Service. The fields from Topics to MirrorSources are documented in manage.ManagerConfig.
 type Config struct {
-	Topics        bus.Topics
+	Topics        sqlcatalog.TopicAdmin
+	Spaces        sink.Namespaces
 	Docs          bus.ShardedDocs
 	Sinks         topic.Producer
 	SinkKinds     sink.Kinds
@@ -44,7 +45,8 @@ type Config struct {
 // is safe for concurrent use, because the catalogue serializes all changes.
 type Service struct {
 	clock        bus.Clock
-	topics       bus.Topics
+	topics       sqlcatalog.TopicAdmin
+	spaces       sink.Namespaces
 	docs         bus.ShardedDocs
 	sinks        topic.Producer // creates the topics that sinks write to; if nil, none are created
 	kinds        sink.Kinds
@@ -66,7 +68,7 @@ type Service struct {
 func New(c Config) *Service {
 	s := &Service{
 		clock: c.Node.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: c.Catalogue,
-		dependencies: c.Dependencies, statuses: c.Statuses, runner: c.Runner, require: c.Require,
+		dependencies: c.Dependencies, statuses: c.Statuses, runner: c.Runner, require: c.Require, spaces: c.Spaces,
 		losses: sweep.Losses{Catalogue: c.Catalogue, Topics: c.Topics, Docs: c.Docs},
 	}
 	s.compiler = &compiler{

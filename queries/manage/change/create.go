@@ -130,19 +130,6 @@ func originalText(body []byte) string {
 	return string(body)
 }
 
-// Delete removes a query from the catalogue. Its job is stopped and its logs are deleted asynchronously, even if this
-// process exits first. The error is Conflict "query_has_readers" if other queries read the query.
-func (s *Service) Delete(ctx context.Context, name string) error {
-	return s.catalogue.Alter(ctx, "delete", name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
-		if err := s.readerGuard.checkUnread(name); err != nil {
-			return true, err
-		}
-		t.Deletes = []string{catalogue.EntryPrefix + name}
-		s.catalogue.PutCleanup(t, q.WithDiscarded()...)
-		return false, nil
-	})
-}
-
 // Validate checks a spec as Create does, and stores nothing. An error has the kind that Create would return, but always
 // the code "invalid_query", unless the caller lacks a permission.
 func (s *Service) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {

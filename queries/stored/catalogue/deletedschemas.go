@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"leat/codecs/formats"
 	"leat/queries/output"
 )
 
@@ -17,19 +18,31 @@ type DeletionWarner interface {
 // SchemaWarnings returns a warning for each schema of this cluster's registry that q needs and that has been deleted.
 func (c *Catalogue) SchemaWarnings(q *Query) (warnings []string) {
 	registry, ok := c.formats.(DeletionWarner)
-	if !ok || q.Parsed == nil {
+	if !ok {
 		return nil
-	}
-	pins := q.Formats
-	if to := q.SinkOf(output.Results); to == nil || to.Kind != "topic" { // it may have the pins of another registry
-		pins = q.SourceFormats()
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second) // for a schema that this node does not have yet
 	defer cancel()
-	for _, pin := range slices.Concat(pins, q.LaterFormats) {
+	for _, pin := range q.ownPins() {
 		if text := registry.DeletionWarning(ctx, pin); text != "" && !slices.Contains(warnings, text) {
 			warnings = append(warnings, text)
 		}
 	}
 	return warnings
+}
+
+// NeedsSchema reports whether the version needs a schema of this cluster's registry that has one of the IDs.
+func (q *Query) NeedsSchema(ids []int) bool {
+	return slices.ContainsFunc(q.ownPins(), func(pin string) bool { return slices.Contains(ids, formats.PinnedID(pin)) })
+}
+
+// ownPins returns the pins of the version that refer to this cluster's registry.
+func (q *Query) ownPins() []string {
+	if q.Parsed == nil {
+		return nil
+	}
+	if to := q.SinkOf(output.Results); to == nil || to.Kind != "topic" { // it may have the pins of another registry
+		return slices.Concat(q.SourceFormats(), q.LaterFormats)
+	}
+	return slices.Concat(q.Formats, q.LaterFormats)
 }

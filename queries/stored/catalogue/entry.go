@@ -88,6 +88,9 @@ type Version struct {
 	Rekeyed []RekeyedSink `json:"rekeyed,omitempty"`
 	// SinkStarts has an entry for each log whose sink an edit has added, removed or replaced.
 	SinkStarts map[output.Log]sink.Start `json:"sink_starts,omitempty"`
+	// FlushBefore is the offset before which a sink writes the results without waiting for more. An attempt to delete the
+	// query sets it.
+	FlushBefore log.Offset `json:"flush_before,omitempty"`
 	// Rewrites is passed on as plan.Names.Rewrites.
 	Rewrites int `json:"rewrites,omitempty"`
 	// Zones pins the rules that its time zones had then, see Plan.Zones.
@@ -136,7 +139,7 @@ func (v Version) WithSpecOf(other *Version) Version {
 // ForgetEdits clears what edits have noted about the state and the logs of the version, because it starts over.
 func (v *Version) ForgetEdits() {
 	v.StateNumbers, v.Columns, v.FirstDelays, v.Rewrites = nil, nil, nil, 0
-	v.Edited = false
+	v.Edited, v.FlushBefore = false, 0
 	v.LaterFormats, v.EarlierSchemas, v.EditedKeys, v.SinkStarts = nil, nil, false, nil
 	v.Reshaped, v.Rekeyed = false, nil
 }

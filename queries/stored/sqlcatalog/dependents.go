@@ -128,15 +128,22 @@ func (c *Catalog) awaitsWriter(q *catalogue.Query, seen map[string]bool) bool {
 
 // CheckView returns the error that a SELECT from a view would get while it is bound. names is as for Resolver.
 func (c *Catalog) CheckView(ctx context.Context, names plan.Names, view string) error {
+	_, err := c.BindView(ctx, names, view)
+	return err
+}
+
+// BindView is like CheckView, and also returns the tables that the view reads, directly or through other views. After
+// an error, these are the ones that were found before it.
+func (c *Catalog) BindView(ctx context.Context, names plan.Names, view string) ([]*sqltable.Definition, error) {
 	s, err := sql.ParseSelect("TABLE " + sqltable.QuoteTable(view))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	tables := sqltable.NewCatalog(c.Resolver(ctx, names), true)
 	_, err = sql.Bind(s, sql.Options{
 		Catalog: tables, System: pgcatalog.New(noRelations{}, nil), Once: true, Now: c.config.Clock.Now(),
 	})
-	return tables.Advise(err)
+	return tables.Found(), tables.Advise(err)
 }
 
 // noRelations implements pgcatalog.Source for a statement that is only bound.

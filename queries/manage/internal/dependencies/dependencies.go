@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 	"leat/queries/stored/authz"
@@ -21,19 +22,31 @@ func New(queries *catalogue.Catalogue) *Graph { return &Graph{catalogue: queries
 
 // TopicReaders returns the sorted names of the queries that read one of the topics, in their current version or in a
 // rebuild.
-func (g *Graph) TopicReaders(topics []string) (names []string, err error) {
+func (g *Graph) TopicReaders(topics []string) ([]string, error) {
+	return g.names(func(v *catalogue.Query) bool { return reads(v, topics) })
+}
+
+// TopicUsers is like TopicReaders, but includes the queries whose sinks write to one of the topics.
+func (g *Graph) TopicUsers(topics []string) ([]string, error) {
+	writes := func(to sink.Sink) bool { return slices.Contains(topics, to.Topic) }
+	return g.names(func(v *catalogue.Query) bool { return reads(v, topics) || slices.ContainsFunc(v.Sinks, writes) })
+}
+
+func reads(v *catalogue.Query, topics []string) bool {
+	return v.Parsed != nil && slices.ContainsFunc(v.Parsed.Topics(), func(s *spec.Source) bool {
+		return s.Writer == nil && slices.Contains(topics, s.Topic)
+	})
+}
+
+// names returns the sorted names of the queries that have a job for which a condition is true.
+func (g *Graph) names(is func(*catalogue.Query) bool) (names []string, err error) {
 	all, err := g.catalogue.All()
 	// Ignore decoding errors: a query whose catalogue entry cannot be decoded does not run, so it reads nothing.
 	if all == nil {
 		return nil, err
 	}
-	reads := func(v *catalogue.Query) bool {
-		return v.Parsed != nil && slices.ContainsFunc(v.Parsed.Topics(), func(s *spec.Source) bool {
-			return s.Writer == nil && slices.Contains(topics, s.Topic)
-		})
-	}
 	for _, q := range all {
-		if slices.ContainsFunc(q.Jobs(), reads) {
+		if slices.ContainsFunc(q.Jobs(), is) {
 			names = append(names, q.Name)
 		}
 	}

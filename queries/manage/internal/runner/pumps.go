@@ -66,6 +66,7 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 		Patience: &sink.Patience{}, Clock: u.node.Clock,
 		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, LossyKeyText: v.Rules().LossyKeyText,
 		Query: sinkQuery{u, s}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,
+		Flush:         sinkQuery{u, s}.flush,
 		Healthy:       func() { r.monitor.SinkWorks(to) },
 		RowType:       func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
 		WidestRowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.WidestRowType(ctx, v) },

@@ -53,6 +53,15 @@ func (f sinkQuery) Earlier() (list []sink.Version) {
 	return list
 }
 
+// flush implements sink.Config.Flush.
+func (f sinkQuery) flush() (before log.Offset, changed <-chan struct{}) {
+	changed = f.runner.catalogue.Changed()
+	if q, err := f.runner.catalogue.Find(f.Version.Name); err == nil && q.ID == f.Version.ID {
+		before = q.FlushBefore
+	}
+	return before, changed
+}
+
 func (f sinkQuery) Identity(ctx context.Context) (*sink.Identity, error) {
 	p, err := f.runner.catalogue.Compile(ctx, f.Version)
 	if err != nil {
