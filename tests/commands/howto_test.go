@@ -46,7 +46,14 @@ var fillPlaceholders = strings.NewReplacer("NAME", "totals", "KEY", "k", "=FILE"
 
 type httpReader struct{ *workspace }
 
+// send is like sendRaw, but removes the backslashes before quotation marks from the answer.
 func (r httpReader) send(t *testing.T, call, body string) (answer string, ok bool) {
+	t.Helper()
+	answer, ok = r.sendRaw(t, call, body)
+	return strings.ReplaceAll(answer, `\"`, `"`), ok
+}
+
+func (r httpReader) sendRaw(t *testing.T, call, body string) (answer string, ok bool) {
 	t.Helper()
 	method, rest, _ := strings.Cut(call, " ")
 	path, inline, _ := strings.Cut(rest, " ")
@@ -64,7 +71,7 @@ func (r httpReader) send(t *testing.T, call, body string) (answer string, ok boo
 	if err != nil {
 		t.Fatal(err)
 	}
-	return strings.ReplaceAll(string(text), `\"`, `"`), response.StatusCode < http.StatusMultipleChoices
+	return string(text), response.StatusCode < http.StatusMultipleChoices
 }
 
 func (r httpReader) ask(t *testing.T, s adviceScene) (answer, advice string) {
