@@ -248,6 +248,8 @@ func (f *fakeQueries) Delete(_ context.Context, name string) error {
 
 func (f *fakeQueries) CheckTopicDeletion(context.Context, ...string) error { return nil }
 
+func (f *fakeQueries) CheckTopicGrowth(context.Context, string) error { return nil }
+
 func (f *fakeQueries) CheckSchemaDeletion(context.Context, string, []int) error { return nil }
 
 func (f *fakeQueries) Pause(_ context.Context, name string) error {

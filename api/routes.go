@@ -113,7 +113,7 @@ func routeTable(h handlers) []route {
 		{"POST", "/broker/topics", access.Admin, nil, answersTo(newTopic(), h.topics.create), "Create a topic."},
 		{"GET", "/broker/topics", reading, nil, answers(h.topics.list), "List the topics."},
 		{"GET", "/broker/topics/:topic", reading, nil, answers(h.topics.describe), "Describe a topic."},
-		{"PATCH", "/broker/topics/:topic", access.Admin, nil, answersTo(grownTopic(), h.topics.update),
+		{"PATCH", "/broker/topics/:topic", access.Admin, []string{consent}, answersTo(grownTopic(), h.topics.update),
 			"Add partitions to a topic."},
 		{"DELETE", "/broker/topics/:topic", access.Admin, []string{consent}, answers(h.topics.delete),
 			"Delete a topic and its records."},

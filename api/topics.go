@@ -107,6 +107,11 @@ func (h *topicHandler) update(req *transport.Request, o *transport.Object) (a gr
 	if err != nil {
 		return a, err
 	}
+	if int32(partitions) > t.Partitions && !t.Owned {
+		if err := h.queries.CheckTopicGrowth(req.Deadline(), req.Grants, t.Name); err != nil {
+			return a, err
+		}
+	}
 	grown, err := h.node.Writer(req).GrowTopic(req.Deadline(), t.Name, int32(partitions))
 	a = grownTopicAnswer{topicAnswer{Topic: grown.Name, Partitions: grown.Partitions}, []string{}}
 	if grown.Partitions > t.Partitions {

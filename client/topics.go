@@ -65,9 +65,18 @@ type Grown struct {
 }
 
 // UpdateTopic increases the number of partitions of a topic. New records with a key may then go to another partition
-// than earlier ones with the same key.
+// than earlier ones with the same key. So it fails with "has_dependents" for a compacted topic that is in use.
 func (c *Client) UpdateTopic(ctx context.Context, topic string, partitions int) (done Grown, err error) {
-	return call[Grown](ctx, c, Request{Method: http.MethodPatch, Path: Path("broker", "topics", topic),
+	return c.updateTopic(ctx, topic, partitions, nil)
+}
+
+// UpdateTopicWithLoss is like UpdateTopic, but also changes a compacted topic that is in use.
+func (c *Client) UpdateTopicWithLoss(ctx context.Context, topic string, partitions int) (done Grown, err error) {
+	return c.updateTopic(ctx, topic, partitions, url.Values{"allow_loss": {"1"}})
+}
+
+func (c *Client) updateTopic(ctx context.Context, topic string, partitions int, query url.Values) (Grown, error) {
+	return call[Grown](ctx, c, Request{Method: http.MethodPatch, Path: Path("broker", "topics", topic), Query: query,
 		Body: fmt.Appendf(nil, `{"partitions":%d}`, partitions), Repeatable: true})
 }
 

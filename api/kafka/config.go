@@ -108,6 +108,13 @@ type Node interface {
 	Cluster
 }
 
+// Dependents returns the error of loss.Check if a change of a topic would break something. Kafka's protocol has no way
+// to consent to that. The error names only what the grants cover.
+type Dependents interface {
+	CheckTopicDeletion(ctx context.Context, grants access.Grants, topic string) error
+	CheckTopicGrowth(ctx context.Context, grants access.Grants, topic string) error
+}
+
 // DefaultConsumerSession is the default of Limits.ConsumerSession, as in Kafka.
 const DefaultConsumerSession = 45 * time.Second
 
@@ -143,18 +150,17 @@ func (l Limits) withDefaults() Limits {
 
 // Config has the parts of a Server.
 type Config struct {
-	Node    Node
-	Gate    *gate.Gate  // has the tokens and the budgets; if there are no tokens, clients do not log in
-	TLS     *tls.Config // nil = connections are not encrypted
-	Address string      // HOST:PORT that clients are told
-	Limits  Limits
-	// CheckDeletion returns the error of loss.Check if deleting a topic would break something. It may be nil.
-	CheckDeletion func(ctx context.Context, grants access.Grants, topic string) error
-	Seed          access.SeedSource
-	AutoCreate    bool             // asking for a topic that does not exist creates it, if the client allows it
-	HasStore      bool             // the node has an object store for old records
-	Clock         func() time.Time // the node's time; nil = time.Now
-	Logger        *slog.Logger
+	Node       Node
+	Gate       *gate.Gate  // has the tokens and the budgets; if there are no tokens, clients do not log in
+	TLS        *tls.Config // nil = connections are not encrypted
+	Address    string      // HOST:PORT that clients are told
+	Limits     Limits
+	Dependents Dependents // nil = topics have none
+	Seed       access.SeedSource
+	AutoCreate bool             // asking for a topic that does not exist creates it, if the client allows it
+	HasStore   bool             // the node has an object store for old records
+	Clock      func() time.Time // the node's time; nil = time.Now
+	Logger     *slog.Logger
 }
 
 func (c Config) withDefaults() Config {

@@ -171,10 +171,10 @@ func (r *call) deleteNamed(ctx context.Context, name string) (bus.Topic, error) 
 	return t, r.server.config.Node.DeleteTopic(ctx, name)
 }
 
-// checkDeletion refuses the deletion of a topic that is in use. Kafka's protocol has no way to consent to it.
+// checkDeletion refuses the deletion of a topic that is in use.
 func (r *call) checkDeletion(ctx context.Context, t bus.Topic) error {
-	if check := r.server.config.CheckDeletion; check != nil && !t.Owned {
-		return check(ctx, r.rights, t.Name)
+	if d := r.server.config.Dependents; d != nil && !t.Owned {
+		return d.CheckTopicDeletion(ctx, r.rights, t.Name)
 	}
 	return nil
 }
@@ -228,6 +228,8 @@ func (r *call) createPartitions(q *kmsg.CreatePartitionsRequest) (*kmsg.CreatePa
 				err = bus.OwnedError(t.Name, bus.MirrorPartitions)
 			} else if t.Owned {
 				err = bus.OwnedError(t.Name, bus.OnePartition)
+			} else if d := r.server.config.Dependents; d != nil {
+				err = d.CheckTopicGrowth(ctx, r.rights, t.Name)
 			}
 		}
 		if err == nil && !q.ValidateOnly {

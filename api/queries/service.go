@@ -69,7 +69,8 @@ type Changes interface {
 	Validate(ctx context.Context, body []byte) (spec.Warnings, error)
 	// Delete waits up to change.DrainTime for the sinks of the query.
 	Delete(ctx context.Context, name string) error
-	// CheckTopicDeletion and CheckSchemaDeletion return the error of loss.Check if a deletion would break something.
+	// These three return the error of loss.Check if the change would break something.
+	CheckTopicGrowth(ctx context.Context, topic string) error
 	CheckTopicDeletion(ctx context.Context, topics ...string) error
 	CheckSchemaDeletion(ctx context.Context, subject string, ids []int) error
 	// Pause and Resume do nothing if the query is already paused or running. Restart always starts the query from the

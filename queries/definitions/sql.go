@@ -118,7 +118,7 @@ func (s *statement) apply(ctx context.Context, at *site) (result change.Redefine
 	case topic.Mirrored: // it follows Kafka
 	case s.partitions > topic.Partitions:
 		result.Warnings = append(result.Warnings, growthWarning(s.topic))
-		_, err = at.topics.GrowTopic(ctx, s.topic, s.partitions)
+		err = at.growTopic(ctx, s.topic, s.partitions)
 	case s.partitions > 0 && s.partitions < topic.Partitions:
 		result.Warnings = append(result.Warnings,
 			fmt.Sprintf("topic %q keeps its %d partitions, because partitions cannot be removed", s.topic, topic.Partitions))

@@ -176,9 +176,18 @@ func (t *topicSpec) apply(ctx context.Context, at *site) (result change.Redefine
 	})
 	if err == nil && t.Partitions > present.Partitions {
 		result.Warnings = append(result.Warnings, growthWarning(t.Name))
-		_, err = at.topics.GrowTopic(ctx, t.Name, t.Partitions)
+		err = at.growTopic(ctx, t.Name, t.Partitions)
 	}
 	return result, err
+}
+
+// growTopic adds partitions to a topic, unless that would break what uses it.
+func (s *site) growTopic(ctx context.Context, topic string, partitions int32) error {
+	err := s.queries.Changes.CheckTopicGrowth(ctx, topic)
+	if err == nil {
+		_, err = s.topics.GrowTopic(ctx, topic, partitions)
+	}
+	return err
 }
 
 func (t *topicSpec) create(ctx context.Context, at *site) error {

@@ -53,6 +53,12 @@ var lossScenes = []lossScene{
 		want: bothRecords,
 		setup: withTopic + `query '{"name":"q","source":{"topic":"in","until":"end"}}'; ` +
 			`eventually sh -c 'leat query show q | grep completed'`},
+	{name: "partitions of a table", refusal: `break table "t"`, check: "leat topic describe t -o json", want: `"partitions": 1`,
+		setup: withTable + `mkdir d; echo 'CREATE TABLE t (id int PRIMARY KEY, v text) WITH (partitions = 4);' >d/t.sql`,
+		ways: []string{`PATCH /broker/topics/t {"partitions":4}`, "leat topic update t --partitions 4", "leat apply d",
+			"KAFKA CreatePartitions"}},
+	{name: "partitions of a stream", setup: withCopy, ways: []string{`PATCH /broker/topics/in {"partitions":4}`},
+		check: `rows 'TABLE q'`, want: bothRecords},
 	{name: "old records", setup: withTopic, check: topicRows, want: `^2 \n$`, ways: []string{
 		`POST /broker/delete-before {"topic":"in","partition":0,"before_offset":1}`,
 		"leat topic delete-before in --partition 0 --offset 1", "KAFKA DeleteRecords"}},
@@ -145,6 +151,8 @@ func kafkaRequests() map[string]kmsg.Request {
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "in",
 				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.bytes", Value: new("9000000")}},
 			}}},
+		"CreatePartitions": &kmsg.CreatePartitionsRequest{TimeoutMillis: 9000,
+			Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 4}}},
 		"DeleteGroups": &kmsg.DeleteGroupsRequest{Groups: []string{"g"}},
 		"OffsetDelete": &kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{
 			{Topic: "in", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}}},
@@ -167,10 +175,10 @@ var harmless = []string{
 	"leat source list", "leat source show", "leat source tables", "leat source validate", "leat tier cat",
 	"leat topic describe", "leat topic list", "leat transactions list", "leat version",
 	// They only add, or fail if the object exists with another definition.
-	"POST /broker/topics", "PATCH /broker/topics/t", "POST /broker/topics/t/produce", "POST /broker/topics/t/produce-ndjson",
+	"POST /broker/topics", "POST /broker/topics/t/produce", "POST /broker/topics/t/produce-ndjson",
 	"POST /queries", "POST /sources", "POST /cluster/members", "leat bench produce", "leat cluster members add",
 	"leat produce", "leat query create", "leat schema register", "leat source create", "leat topic create",
-	"leat topic update", "leat serve", "leat demo",
+	"leat serve", "leat demo",
 	// They write only the output file that the user names.
 	"leat consume", "leat man", "leat query results", "leat query run", "leat query test", "leat query view", "leat sql",
 	// They record what a consumer or a producer says about its own work.

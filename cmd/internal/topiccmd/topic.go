@@ -61,6 +61,7 @@ func newTopicCreate(s *cli.Session) *cobra.Command {
 
 func newTopicUpdate(s *cli.Session) *cobra.Command {
 	var partitions int
+	var allowLoss bool
 	c := &cobra.Command{
 		Use:   "update TOPIC --partitions N",
 		Short: "Add partitions to a topic",
@@ -71,7 +72,11 @@ given key may go to a different partition than before. Running queries also read
 			if partitions < 1 {
 				return cli.Usagef("%q needs --partitions, from 1 on", cmd.CommandPath())
 			}
-			done, err := c.UpdateTopic(cmd.Context(), args[0], partitions)
+			update := c.UpdateTopic
+			if allowLoss {
+				update = c.UpdateTopicWithLoss
+			}
+			done, err := update(cmd.Context(), args[0], partitions)
 			for _, warning := range done.Warnings {
 				fmt.Fprintf(s.Err, "leat: %s\n", howto.Commands(warning))
 			}
@@ -80,6 +85,7 @@ given key may go to a different partition than before. Running queries also read
 		}),
 	}
 	c.Flags().IntVar(&partitions, "partitions", 0, "new number of partitions")
+	cli.AllowLossFlag(c.Flags(), &allowLoss)
 	return c
 }
 

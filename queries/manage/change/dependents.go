@@ -13,25 +13,59 @@ import (
 	"leat/queries/stored/catalogue"
 )
 
-// This file finds what the deletion of a topic or a schema would break. Dependents that the caller may not see count
+// This file finds what a change of a topic or a schema would break. Dependents that the caller may not see count
 // too, but are not named. Completed queries count, because SQL needs their plans to read their results.
 
 // CheckTopicDeletion passes the queries, tables and plain views that use one of the topics to loss.Check.
 func (s *Service) CheckTopicDeletion(ctx context.Context, topics ...string) error {
+	dependents, err := s.usersOf(ctx, topics)
+	if err != nil {
+		return err
+	}
+	action := `deleting topic "` + strings.Join(topics, `", topic "`) + `"`
+	_, err = loss.Check(ctx, loss.Damage{Action: action, Dependents: dependents})
+	return err
+}
+
+// CheckTopicGrowth is like CheckTopicDeletion for adding partitions, which harms only a compacted topic with records.
+// A key then moves to another partition, where its tombstone expires without having removed the old record. So a
+// deleted row returns.
+func (s *Service) CheckTopicGrowth(ctx context.Context, topic string) error {
+	dependents, err := s.usersOf(ctx, []string{topic})
+	if err != nil || dependents == nil {
+		return err
+	}
+	t, _ := s.topics.Topic(topic)
+	if compacted, err := s.compiler.tables.IsCompacted(topic); err != nil || !compacted {
+		return err
+	}
+	if found, err := s.hasRecord(ctx, t, func([]byte) bool { return true }); err != nil || !found {
+		return err
+	}
+	_, err = loss.Check(ctx, loss.Damage{
+		Action: fmt.Sprintf("adding partitions to compacted topic %q", topic), Dependents: dependents,
+		Losses: []string{"rows that are deleted later would return when their tombstones expire"},
+		Remedy: "copy the rows to a new topic with more partitions instead",
+	})
+	return err
+}
+
+// usersOf describes the queries, tables and plain views that use one of the topics.
+func (s *Service) usersOf(ctx context.Context, topics []string) ([]string, error) {
 	if err := s.topics.Barrier(ctx, bus.MetaShard); err != nil {
-		return fmt.Errorf("wait for the log to catch up: %w", err)
+		return nil, fmt.Errorf("wait for the log to catch up: %w", err)
 	}
 	users, err := s.dependencies.TopicUsers(topics)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	queries, err := s.describeQueries(ctx, func(q *catalogue.Query) bool { return slices.Contains(users, q.Name) })
 	if err != nil {
-		return err
+		return nil, err
 	}
 	declared, err := s.compiler.tables.Declarations(authz.Unrestricted(ctx))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var tables []string
 	for _, d := range declared {
@@ -41,14 +75,7 @@ func (s *Service) CheckTopicDeletion(ctx context.Context, topics ...string) erro
 	}
 	isTopic := func(d *sqltable.Definition) bool { return d.Kind != sqltable.Query && slices.Contains(topics, d.Topic) }
 	views, err := s.viewsReading(ctx, isTopic, topics...)
-	if err != nil {
-		return err
-	}
-	_, err = loss.Check(ctx, loss.Damage{
-		Action:     `deleting topic "` + strings.Join(topics, `", topic "`) + `"`,
-		Dependents: slices.Compact(slices.Concat(queries, tables, views)),
-	})
-	return err
+	return slices.Compact(slices.Concat(queries, tables, views)), err
 }
 
 // CheckSchemaDeletion passes the queries and the records that need the schemas with some IDs to loss.Check. subject is

@@ -26,7 +26,7 @@ func (l *lookup) topic(t bus.Topic, r sqltable.Request) (*sqltable.Definition, e
 	if err := l.config.Topics.Barrier(l.ctx, bus.MetaShard, t.Name); err != nil {
 		return nil, err
 	}
-	compacted, err := l.isCompacted(t.Name)
+	compacted, err := l.IsCompacted(t.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,8 @@ func (l *lookup) declared(d *sqltable.Definition) (*sqltable.Definition, error) 
 	return d, l.matchMembers(l.ctx, d, t)
 }
 
-func (c *Catalog) isCompacted(topic string) (bool, error) {
+// IsCompacted reports whether a topic keeps only the newest record of each key.
+func (c *Catalog) IsCompacted(topic string) (bool, error) {
 	if c.config.Settings == nil {
 		p, err := c.config.Topics.Partition(topic, 0)
 		return p.Compacted, err
