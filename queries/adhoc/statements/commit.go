@@ -205,15 +205,20 @@ func (x *Executor) Commit(ctx context.Context, r Request) error {
 		if err := e.beginStatement(ctx, "COMMIT"); err != nil {
 			return err
 		}
-		var parts []tablewrite.Part
-		for _, own := range t.tables {
-			if err := e.checkDeclaration(ctx, own); err != nil {
-				return err
-			}
-			parts = append(parts, tablewrite.Part{Topic: own.topic, Statement: committing{own, e.queries.Snapshots}})
-		}
-		return withoutWrapper(e.writer.WriteAll(ctx, parts))
+		return e.commit(ctx)
 	})
+}
+
+// commit stores the writes of the transaction, which must have some.
+func (e *execution) commit(ctx context.Context) error {
+	var parts []tablewrite.Part
+	for _, own := range e.Transaction.tables {
+		if err := e.checkDeclaration(ctx, own); err != nil {
+			return err
+		}
+		parts = append(parts, tablewrite.Part{Topic: own.topic, Statement: committing{own, e.queries.Snapshots}})
+	}
+	return withoutWrapper(e.writer.WriteAll(ctx, parts))
 }
 
 // checkDeclaration returns an error if a table has been altered since the transaction first wrote to it, so that its

@@ -135,6 +135,9 @@ func (w *writer) insertOrUpdate(ctx context.Context, c *sql.OnConflict, a assign
 	if err == nil {
 		err = u.apply()
 	}
+	if err == nil && (w.table.Options["filter"] != nil || w.table.Options["start"] != nil) {
+		err = w.requireNewKeys(ctx) // the lookup has not seen the rows that the table hides
+	}
 	if err != nil {
 		return err
 	}

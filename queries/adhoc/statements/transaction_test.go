@@ -135,6 +135,9 @@ func TestFirstCommitWins(t *testing.T) {
 			if _, err := n.Run(t.Context(), Request{SQL: c.other}); err != nil {
 				t.Fatal(err)
 			}
+			if strings.Contains(table, "filter") && strings.Contains(c.own, "DO NOTHING") {
+				c.commit = "23505" // the table may hide the new row from another attempt too
+			}
 			txn.commit(c.commit)
 			n.want(`TABLE t ORDER BY id`, c.rows)
 			n.want(`SELECT count(*) = 1 FROM log`, fmt.Sprint(c.commit == "")[:1]+"…")
@@ -229,4 +232,16 @@ func TestDefinitionsInATransaction(t *testing.T) {
 	n.want(`DROP TABLE staged; CREATE TABLE staged (id int)`, "CREATE TABLE")
 	txn.commit("42P01")
 	n.want(`SELECT count(*), (SELECT count(*) FROM staged) FROM old`, "1|0")
+}
+
+func TestTruncateOfSeveralTablesIsOneCommit(t *testing.T) {
+	t.Parallel()
+	n, commits := start(t, Limits{}), 0
+	n.want(`CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY);
+		INSERT INTO a VALUES (1); INSERT INTO b VALUES (1)`, "INSERT 0 1")
+	counted := n.withLog(&interrupted{beforeTxn: func() { commits++ }})
+	counted.want(`TRUNCATE a, b, a; TRUNCATE a, b; TABLE a UNION ALL TABLE b`, "SELECT 0")
+	if commits != 1 {
+		t.Errorf("%d commits", commits)
+	}
 }

@@ -7,12 +7,14 @@ import (
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/manage/change"
+	"leat/queries/node/workload"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 )
 
-// truncate executes TRUNCATE. It checks all names first, and then empties each table by itself.
+// truncate executes TRUNCATE. It checks all names first, and then empties the tables. If they all have keys, it does
+// so atomically.
 func (e *execution) truncate(ctx context.Context, c *sql.Truncate) (err error) {
 	names, tables := slices.Clone(c.Tables), make([]*sqltable.Definition, len(c.Tables))
 	for i, name := range c.Tables {
@@ -24,6 +26,37 @@ func (e *execution) truncate(ctx context.Context, c *sql.Truncate) (err error) {
 		}
 	}
 	e.readsNewest = true
+	keyless := slices.ContainsFunc(tables, func(d *sqltable.Definition) bool { return d.Key == nil })
+	if e.Transaction != nil || len(tables) == 1 || keyless {
+		return e.empty(ctx, names, tables)
+	}
+	memory := &statementBudget{account: e.task.NewAccount()}
+	e.Transaction = &Transaction{Memory: memory}
+	defer func() {
+		e.Transaction = nil
+		memory.account.Release()
+	}()
+	if err := e.empty(ctx, names, tables); err != nil || !e.Transaction.HasWrites() {
+		return err
+	}
+	return e.commit(ctx)
+}
+
+// statementBudget is the Budget of a transaction that lasts for one statement.
+type statementBudget struct {
+	account *workload.Account
+	bytes   int64
+}
+
+func (b *statementBudget) Take(bytes int64) error {
+	b.bytes += bytes
+	return b.account.Set(b.bytes)
+}
+
+func (b *statementBudget) Give(bytes int64) { b.bytes -= bytes }
+
+// empty empties the tables one after the other.
+func (e *execution) empty(ctx context.Context, names []sql.Object, tables []*sqltable.Definition) (err error) {
 	for i, o := range names {
 		if tables[i].Key != nil {
 			_, err = e.write(ctx, "DELETE", o, func(w *writer) error {

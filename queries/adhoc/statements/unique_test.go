@@ -50,6 +50,8 @@ func TestWritesReplaceNoOtherRow(t *testing.T) {
 			`COPY 2; 1 row was replaced by later rows of the statement with the same key, such as 3…`)
 		n.want(`SELECT string_agg(n::text, ' ' ORDER BY id) FROM t`, "20 30 3 5 6 7 8 9")
 	}
+	n.want(`INSERT INTO t VALUES (-1, 0)`, "INSERT 0 1") // the filter hides it
+	n.want(`INSERT INTO t VALUES (-1, 1) ON CONFLICT DO NOTHING`, "23505")
 	n.want(`COPY t FROM STDIN (ON_CONFLICT skip)`, "22023 at ON_CONFLICT")
 	n.want(`CREATE TABLE s (n int); INSERT INTO s VALUES (1), (1)`, "INSERT 0 2")
 }
