@@ -233,7 +233,7 @@ func TestReadersOfTransactions(t *testing.T) {
 	if got := s.call("/sql", "SELECT w FROM t"); strings.Contains(got, "notices") {
 		t.Errorf("a SELECT has waited although only uncommitted records were withheld: %s", got)
 	}
-	s.check(s.http.SQL(t.Context(), "INSERT INTO t VALUES ('kept4')"))
+	s.check(s.http.SQL(t.Context(), "INSERT INTO t VALUES ('kept4') ON CONFLICT (w) DO UPDATE SET w = excluded.w"))
 	s.want(readers, true)
 	s.wantNamed("queue", "take", "t", "queue")
 	s.wantNamed("consume", "t", "--follow")
