@@ -157,7 +157,7 @@ func testVersionIsRaised(t *testing.T) {
 	g.wantVersion(feature.Oldest)
 	g.startAt(0, feature.Latest, 0)
 	g.wantVersion(feature.Latest)
-	g.wantHeldBack("[{b true 0.8}]")
+	g.wantHeldBack("[{b true 0.9}]")
 	must(t, a.version.Require(t.Context(), newest))
 
 	g.restartAt(1, vNext)
@@ -220,7 +220,7 @@ func testNewNodesLearnTheVersion(t *testing.T) {
 		old.supported = feature.Oldest
 		_, err := Open(t.Context(), listening(t, old))
 		wantFault(t, err, fault.Conflict, peer.CodeOldRelease)
-		if !strings.Contains(err.Error(), "runs release 0.7, and the version of the cluster is 0.8") {
+		if !strings.Contains(err.Error(), "runs release 0.7, and the version of the cluster is 0.9") {
 			t.Errorf("the node says: %v", err)
 		}
 	}

@@ -153,8 +153,8 @@ func testNoStartBesideRelease06(t *testing.T) {
 	g.stop(1)
 	old := g.downgrade(2, 0)
 	before := filesIn(t, g.configs[0].Dir)
-	const want = `node "c" runs release 0.6 or earlier, which cannot work beside release 0.8: first upgrade all nodes to ` +
-		"0.7, one at a time, or stop all nodes and then start them with 0.8"
+	const want = `node "c" runs release 0.6 or earlier, which cannot work beside release 0.9: first upgrade all nodes to ` +
+		"0.7, one at a time, or stop all nodes and then start them with 0.9"
 	if text := g.refusedStart(t, 0); !strings.Contains(text, want) {
 		t.Errorf("the node says: %s", text)
 	}
@@ -181,6 +181,8 @@ func TestMemberReturnsWithAnOlderRelease(t *testing.T) {
 		{feature.V07, feature.V07, ""},
 		{feature.V08, 0, "runs release 0.6 or earlier, and the version of the cluster is 0.8"},
 		{feature.V08, feature.V07, "runs release 0.7, and the version of the cluster is 0.8"},
+		{feature.V08, feature.V08, ""},
+		{feature.V09, feature.V08, "runs release 0.8, and the version of the cluster is 0.9"},
 	} {
 		runVirtual(t, c.member.String()+" in "+c.cluster.String(), func(t *testing.T) {
 			g := startAt(t, feature.Latest, c.cluster, feature.Latest)

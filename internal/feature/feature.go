@@ -38,6 +38,9 @@ var JoinBlocks = Feature{Since: V08, Name: "blocks of rows in joins"}
 // Tiering is the object store for old records, with the settings of topics for it.
 var Tiering = Feature{Since: V08, Name: "object store for old records"}
 
+// WebhookVariables are the options with which a webhook takes its URL and its headers from the node's environment.
+var WebhookVariables = Feature{Since: V09, Name: "options url_env and headers_env"}
+
 // Has reports whether a cluster of version v may use f.
 func (v Version) Has(f Feature) bool { return v >= f.Since }
 

@@ -15,12 +15,13 @@ type Version uint8
 const (
 	V07 Version = 48
 	V08 Version = 49
+	V09 Version = 50
 
-	// Oldest is the lowest version at which this program runs: that of the previous release. A cluster that has stored
-	// a lower one, or none, is raised to it.
+	// Oldest is the lowest version at which this program runs. A cluster that has stored a lower one, or none, is raised
+	// to it.
 	Oldest = V07
 	// Latest is the highest version that this program supports.
-	Latest = V08
+	Latest = V09
 )
 
 // String returns the number of the release that introduced v.

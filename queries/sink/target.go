@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/feature"
 	"leat/queries/output"
 	"leat/queries/spec"
 )
@@ -43,6 +44,8 @@ type Target struct {
 	MaxName int
 	// Needs has the texts in the spec that have to name members of the output row.
 	Needs []*spec.Node
+	// Features are those that the cluster must have before a query with this target is stored.
+	Features []feature.Feature
 	// Settings are further members for the JSON of a plan, and Manner says the same in its text, like ", for 5s".
 	Settings map[string]any
 	Manner   string

@@ -130,3 +130,23 @@ func withWebhooks(b *fakebus.Bus, allowed *webhook.Receivers) func(*manage.Manag
 		c.Sinks, c.SinkKinds = b.Sinks(), connectors.Outside{Webhooks: allowed}.SinkKinds()
 	}
 }
+
+// TestWebhookVariablesAwaitTheUpgrade: a node of the previous release could not read such a spec.
+func TestWebhookVariablesAwaitTheUpgrade(t *testing.T) {
+	t.Parallel()
+	allowed, err := webhook.ParseReceivers("127.0.0.1:1", "HOOK@127.0.0.1:1",
+		func(string) string { return "http://127.0.0.1:1/secret" })
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, option := range []string{`"url_env":"HOOK"`, `"headers_env":{"Authorization":"HOOK"}`} {
+		synctest.Test(t, func(t *testing.T) {
+			b := querytest.Bus(t, nil)
+			m := startManager(t, b, "one", withWebhooks(b, allowed), beforeTheUpgrade)
+			_, _, _, err := m.Changes.Create(t.Context(),
+				[]byte(`{"name":"q","source":{"topic":"in"},"sink":{"webhook":"http://127.0.0.1:1",`+option+`}}`))
+			wantFault(t, err, "not_ready", nil, "url_env and headers_env")
+			m.stop()
+		})
+	}
+}

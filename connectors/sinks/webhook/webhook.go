@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/internal/feature"
 	"leat/log"
 	"leat/queries/output"
 	"leat/queries/sink"
@@ -125,6 +126,9 @@ func readWebhook(r *spec.Reader, n *spec.Node) sink.Target {
 	t := sink.Target{
 		Kind: "webhook", Name: w.Origin(), Address: address, Refuses: true, Urgent: true, Options: w,
 		Settings: map[string]any{"batch": w.Batch}, Manner: ", up to " + strconv.Itoa(w.Batch) + " rows at once",
+	}
+	if w.URLEnv != "" || len(w.HeadersEnv) > 0 {
+		t.Features = []feature.Feature{feature.WebhookVariables}
 	}
 	sink.ReadWithdrawals(r, n, &t)
 	return t

@@ -164,6 +164,13 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 			return v, err
 		}
 	}
+	for _, to := range p.Sinks {
+		for _, f := range to.Features {
+			if err := c.require(ctx, f); err != nil {
+				return v, err
+			}
+		}
+	}
 	v = catalogue.Version{
 		Spec: text, Zones: p.Zones(), SchemasOf: authz.SchemasOf(ctx), Reads: p.Reads(), Tables: p.SourceTables(),
 		StatefulNodes: p.StatefulNodes(), SQL: p.SQLPins(),
