@@ -209,18 +209,15 @@ planted:
 kills:
 	LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) $(GO) test ./tests/commands -run Faults $(LONG_RUN)
 
-# Release 0.7, from which a test upgrades a cluster.
-LAST_RELEASE = cf1bf9b5b
-
-# With Go 1.27's default implementation of encoding/json, release 0.7 escapes U+2028 in rows.
-BUILD_LAST_RELEASE = GOEXPERIMENT=nojsonv2 $(GO) build
+# Release 0.8, from which a test upgrades a cluster.
+LAST_RELEASE = 249ae9d93
 
 # Injects each fault ROUNDS times into real processes. Nodes that follow Postgres are killed KILLS times, and queries get
 # 20 times SPILL MiB of state. RUN='Freezes|Disk' selects tests. It needs root, strace, Java and Maven.
 .PHONY: torture
 torture:
 	@old=$$(mktemp -d); trap 'rm -r $$old' EXIT; \
-	git archive $(LAST_RELEASE) | tar -x -C $$old && $(BUILD_LAST_RELEASE) -C $$old -o leat ./cmd/leat && \
+	git archive $(LAST_RELEASE) | tar -x -C $$old && $(GO) build -C $$old -o leat ./cmd/leat && \
 	LEAT_RELEASE_PROGRAM=$$old/leat LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_SOURCE_KILLS=$(KILLS) \
 	LEAT_SPILL_MIB=$(SPILL) LEAT_KAFKA_FAULTS=30 LEAT_KAFKA_RECORDS=1000000 LEAT_KAFKA_BROKERS=3 \
 	$(GO) test ./tests/torture -parallel 3 -run '$(RUN)' $(LONG_RUN) && \

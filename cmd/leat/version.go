@@ -17,7 +17,7 @@ import (
 var version string
 
 // comingRelease is the version of the next release. Builds of untagged git commits are numbered as its pre-releases.
-const comingRelease = "v0.8.0"
+const comingRelease = "v0.9.0"
 
 // unversioned is the version of a build whose git commit is unknown.
 const unversioned = comingRelease + "-dev"

@@ -104,7 +104,7 @@ func TestReleasesOnlyInUpgrading(t *testing.T) {
 	for page, text := range texts(t, ".md") {
 		inManual := strings.HasPrefix(page, "docs/") || page == "README.md"
 		if found := release.FindString(text); found != "" && inManual && page != "docs/upgrading.md" {
-			t.Errorf("%s mentions %q, which belongs in docs/upgrading.md", page, found)
+			t.Errorf("%s mentions %q, which belongs in CHANGELOG.md or docs/upgrading.md", page, found)
 		}
 	}
 }

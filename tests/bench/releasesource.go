@@ -13,8 +13,8 @@ import (
 
 // The last release, as in docs/upgrading.md.
 const (
-	releaseName   = "release 0.7"
-	releaseCommit = "cf1bf9b5b"
+	releaseName   = "release 0.8"
+	releaseCommit = "249ae9d93"
 )
 
 // runIn runs a command in a directory, and returns its output.

@@ -375,7 +375,6 @@ func (e *evaluation) sideRow(p, offset, element int, t, w int64, moved bool, rec
 	}
 	row := &sideRow{partition: partition, offset: offset, element: element, t: t, record: record, of: e.q}
 	row.behind, row.watermark = moved && t < w, w
-	e.hasPostponed = e.hasPostponed || j.Table && row.behind
 	if !j.compares(min(side, 1), row) {
 		dead("join")
 		return

@@ -162,8 +162,6 @@ type evaluation struct {
 	entered map[string]int // counts the calls of enter by their arguments
 	reached []Mark         // the watermarks that the partitions have at their ends
 	lowest  int64          // the watermark of all partitions, or unmoved
-
-	hasPostponed bool // a joined table has had a version that was behind its watermark, and had not expired
 }
 
 // group has the rows of one key in one window, by partition.

@@ -18,9 +18,6 @@ import (
 
 func TestMain(m *testing.M) { nodetest.Main(m) }
 
-// otherSeeds is added to an unsuitable seed. As a multiple of 12, it keeps the kind of query in GenerateEditable.
-const otherSeeds = 12 << 20
-
 // TestEditsAfterAnUpgrade: the program in LEAT_RELEASE_PROGRAM creates random queries, and runs them over their first
 // records. This program then edits and replaces them as in TestEdits. The node is killed before each round. Without the
 // variable, this program also writes the first state. Some statements have so many keys that their state spills.
@@ -37,10 +34,6 @@ func TestEditsAfterAnUpgrade(t *testing.T) {
 	node, first := &processNode{ctx: t.Context()}, testenv.SeedOr(t, 1)
 	for n := range cases {
 		c := GenerateEditable(first + n)
-		// Release 0.7 drops the late versions of a joined table, which the oracle keeps. See docs/upgrading.md.
-		for other := c.Seed; release != "" && evaluate(c, nil, nil).hasPostponed; c = GenerateEditable(other) {
-			other += otherSeeds
-		}
 		c.Query.Name, c.Query.Topic = fmt.Sprint("q", n), fmt.Sprint("left", n)
 		if j := c.Query.Join; j != nil {
 			j.Topic = fmt.Sprint("right", n)
