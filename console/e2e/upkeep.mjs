@@ -131,6 +131,19 @@ check('a schema that another refers to stays, and the reason is shown', async ()
   assert.deepEqual(await call('GET', '/subjects'), ['orders-value', 'shop.money'])
 })
 
+check('a topic that a query reads is deleted only after a second question', async () => {
+  await call('POST', '/broker/topics', { name: 'used' })
+  await call('POST', '/queries', { name: 'reader', source: { topic: 'used' } })
+  await open('topics', 'used')
+  await press(page, button('Delete'))
+  await answer('Delete')
+  await dialog.getByText('These will stop working: query "reader".').waitFor()
+  assert.equal((await call('GET', '/broker/topics/used')).topic, 'used')
+  await answer('Delete anyway')
+  await told('used deleted')
+  await call('DELETE', '/queries/reader')
+})
+
 check('a token gets the buttons only where it has the scope admin', async () => {
   await page.evaluate(() => sessionStorage.setItem('leat-token', 'team'))
   await page.reload()

@@ -1,9 +1,8 @@
-import { call, Refusal } from './api/client'
+import { call } from './api/client'
 import type { Json, JsonObject } from './api/json'
 import type { components } from './api/schema'
 import { may, type Scope } from './session'
 import { bytes, count, duration, plural, sentence, short } from './ui/format'
-import { ask } from './ui/parts'
 
 export type Source = components['schemas']['SourceStatus']
 export type SourceTable = Source['tables'][number]
@@ -101,15 +100,3 @@ export function withoutTable(s: Source, table: SourceTable): JsonObject {
 
 /** Whether the token has the scope admin for a source, that is for all topics that it can have. */
 export const mayManage = (source: string): boolean => may('admin', `${source}.`)
-
-/** Makes a change that deletes topics. If queries read them, it asks again, and answers undefined if the reader says no. */
-export async function despiteReaders<T>(change: (force: '0' | '1') => Promise<T>): Promise<T | undefined> {
-  try {
-    return await change('0')
-  } catch (error) {
-    if (!(error instanceof Refusal) || error.code !== 'source_has_readers') throw error
-    const readers = error.detail['readers']
-    const text = Array.isArray(readers) ? `These queries will fail: ${readers.join(', ')}.` : sentence(error.message)
-    return (await ask('Queries read these topics', text, 'Delete anyway')) ? change('1') : undefined
-  }
-}

@@ -3270,7 +3270,9 @@ export interface operations {
     };
     delete_broker_topics_topic: {
         parameters: {
-            query?: never;
+            query?: {
+                allow_loss?: string;
+            };
             header?: never;
             path: {
                 topic: string;
@@ -3305,7 +3307,9 @@ export interface operations {
     };
     patch_broker_topics_topic: {
         parameters: {
-            query?: never;
+            query?: {
+                allow_loss?: string;
+            };
             header?: never;
             path: {
                 topic: string;
@@ -5709,7 +5713,9 @@ export interface operations {
     };
     delete_queries_query: {
         parameters: {
-            query?: never;
+            query?: {
+                allow_loss?: string;
+            };
             header?: never;
             path: {
                 query: string;
@@ -6560,6 +6566,7 @@ export interface operations {
         parameters: {
             query?: {
                 force?: "0" | "1" | "false" | "true";
+                allow_loss?: string;
             };
             header?: never;
             path: {
@@ -6620,6 +6627,7 @@ export interface operations {
         parameters: {
             query?: {
                 force?: "0" | "1" | "false" | "true";
+                allow_loss?: string;
                 keep_slot?: "0" | "1" | "false" | "true";
             };
             header?: never;
@@ -6943,6 +6951,7 @@ export interface operations {
         parameters: {
             query?: {
                 permanent?: "0" | "1" | "false" | "true";
+                allow_loss?: string;
             };
             header?: never;
             path: {
@@ -7092,6 +7101,7 @@ export interface operations {
         parameters: {
             query?: {
                 permanent?: "0" | "1" | "false" | "true";
+                allow_loss?: string;
             };
             header?: never;
             path: {

@@ -6,6 +6,7 @@ import { deadOf, numberMember, payloadOf, resultPages, tailOf, textMember, type 
 import { Answer } from '../answer/answer'
 import { ExportButtons } from '../answer/exportbuttons'
 import { shapeOf, shapeOfSql } from '../answer/shape'
+import { despiteLosses } from '../consent'
 import { useLive } from '../live'
 import { hasEventTime, holdingBack, isWindowed, lagMsOf, lagOf, shownState, specOf, troublesOf, type Trouble } from '../queries'
 import { go, link, route, setParams } from '../route'
@@ -182,7 +183,7 @@ function Actions({ query, reload }: { query: QueryStatus; reload: () => void }) 
   const remove = async () => {
     if (!(await ask(`Delete ${name}?`, 'Its results, late rows and dead letters are deleted. What it wrote to other topics stays.', 'Delete'))) return
     try {
-      await call('delete', '/queries/{query}', { path: { query: name } })
+      if (!(await despiteLosses((allow_loss) => call('delete', '/queries/{query}', { path: { query: name }, query: { allow_loss } })))) return
       tell(`${name} deleted`)
       go(link(['queries']))
     } catch (error) {

@@ -1,8 +1,9 @@
 import { call, curl, Refusal } from '../api/client'
 import { prettyJson, type Json } from '../api/json'
+import { despiteLosses } from '../consent'
 import { useLive } from '../live'
 import { go, link } from '../route'
-import { despiteReaders, isKafka, lagOfSource, lookOf, mayManage, nounOf, stoppedOf, troublesOfSource, type Source as Status } from '../sources'
+import { isKafka, lagOfSource, lookOf, mayManage, nounOf, stoppedOf, troublesOfSource, type Source as Status } from '../sources'
 import { bytes, duration, plural } from '../ui/format'
 import { Note } from '../ui/note'
 import { ask, attempt, CopyCurl, Panel, Problem, State, tell, tellFailure, tellWarning, Time } from '../ui/parts'
@@ -97,7 +98,7 @@ function Actions({ source, reload }: { source: Status; reload: () => void }) {
     const lost = isKafka(source) ? `This deletes the local copy of ${topics}. Nothing is deleted in Kafka.` : `Its ${topics} and its slot in the database are deleted. The tables in the database stay as they are.`
     if (!(await ask(`Delete ${name}?`, lost, 'Delete'))) return
     try {
-      const answer = await despiteReaders((force) => call('delete', '/sources/{source}', { path, query: { force } }))
+      const answer = await despiteLosses((allow_loss) => call('delete', '/sources/{source}', { path, query: { allow_loss } }))
       if (!answer?.deleted) return reload() // the page then says what the deletion waits for
       tell(`${name} deleted`)
       go(link(['sources']))

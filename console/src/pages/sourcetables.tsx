@@ -1,7 +1,8 @@
 import { call } from '../api/client'
+import { despiteLosses } from '../consent'
 import { link, listParams } from '../route'
 import { may } from '../session'
-import { despiteReaders, isKafka, mayManage, nounOf, shareOf, withoutTable, type Source, type SourceTable } from '../sources'
+import { isKafka, mayManage, nounOf, shareOf, withoutTable, type Source, type SourceTable } from '../sources'
 import { capital, count, plural, sentence, short } from '../ui/format'
 import { ask, attempt, Panel, State, tell, tellFailure } from '../ui/parts'
 
@@ -70,11 +71,11 @@ function TableActions({ source, table, reload }: { source: Source; table: Source
   }
   const remove = async () => {
     if (!(await ask(`Stop following ${table.name}?`, `The topic ${table.topic} is deleted. The ${isKafka(source) ? 'topic in Kafka' : 'table in the database'} stays as it is.`, 'Remove'))) return
-    const change = async (force: '0' | '1') => {
+    const change = async (allow_loss: '0' | '1') => {
       const now = await call('get', '/sources/{source}', { path }) // somebody may have changed it meanwhile
-      return call('put', '/sources/{source}', { path, query: { force }, body: withoutTable(now, table) })
+      return call('put', '/sources/{source}', { path, query: { allow_loss }, body: withoutTable(now, table) })
     }
-    await despiteReaders(change).then((done) => done && tell(`${table.name} removed`), tellFailure)
+    await despiteLosses(change).then((done) => done && tell(`${table.name} removed`), tellFailure)
     reload()
   }
   return (

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks'
 import { address, call, curl, type Topic as Described } from '../api/client'
+import { despiteLosses } from '../consent'
 import { useLive } from '../live'
 import { go, link, route, setParams } from '../route'
 import { may } from '../session'
@@ -29,9 +30,9 @@ export function Topic({ name }: { name: string }) {
   const size = sizesOf(topic.detail)
   const tieredBytes = topic.detail.reduce((sum, p) => sum + p.tiered_bytes, 0)
   const remove = async () => {
-    if (!(await ask(`Delete ${name}?`, `Its ${plural(size.records, 'record')} are deleted. Queries that read it fail.`, 'Delete'))) return
+    if (!(await ask(`Delete ${name}?`, `Its ${plural(size.records, 'record')} are deleted.`, 'Delete'))) return
     try {
-      await call('delete', '/broker/topics/{topic}', { path: { topic: name } })
+      if (!(await despiteLosses((allow_loss) => call('delete', '/broker/topics/{topic}', { path: { topic: name }, query: { allow_loss } })))) return
       tell(`${name} deleted`)
       go(link(['topics']))
     } catch (error) {
