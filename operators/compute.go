@@ -1,8 +1,11 @@
 package operators
 
 import (
+	"errors"
+
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/fault"
 )
 
 // Computed is a column with the values of an expression.
@@ -30,7 +33,7 @@ func (c *Compute) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	return nil
 }
 
-// Add adds the columns to a batch without emitting it. The error is dataflow.ErrLargeBatch.
+// Add adds the columns to a batch without emitting it. The error is dataflow.ErrLargeBatch, or from a StopError.
 func (c *Compute) Add(b *dataflow.Batch, out dataflow.Emitter) error {
 	dead, err := c.add(b)
 	Report(dead, b, out)
@@ -48,6 +51,9 @@ func (c *Compute) add(b *dataflow.Batch) (dead []Rejected, err error) {
 		bytes, err := c.AddRow(b, int(row))
 		size += bytes
 		if err != nil {
+			if stop, ok := errors.AsType[StopError](err); ok {
+				return nil, fault.New(fault.Unprocessable, "row_failed", "%v", stop.Err)
+			}
 			dead = append(dead, Rejected{Row: int(row), Reason: err.Error()})
 			continue
 		}
@@ -66,6 +72,12 @@ func (c *Compute) Widen(b *dataflow.Batch) {
 		b.Columns.Widen(column.Column + 1)
 	}
 }
+
+// StopError is the error of a valid row that shows a mistake in the spec. It makes the query fail instead of leaving the
+// row out, so the row is read again after an edit.
+type StopError struct{ Err error }
+
+func (e StopError) Error() string { return e.Err.Error() }
 
 // AddRow computes the columns of a row. It returns the size of the values that it has set, also after an error.
 func (c *Compute) AddRow(b *dataflow.Batch, row int) (bytes int, err error) {

@@ -83,14 +83,15 @@ func (m Mask) Names(field Path) bool { return slices.ContainsFunc(m.Named, field
 var withoutSeparators = strings.NewReplacer("_", "", "-", "", " ", "")
 
 // Misspells reports whether two different names are very unlikely to be those of two fields. They differ in case and
-// separators, or by one slip of the hand. Plurals, numbers and endings, as in temp_c and temp_f, are not slips.
+// separators, or by one slip of the hand. Plurals, numbers and another last letter, as in temp_f, are not slips.
 func Misspells(written, name string) bool {
 	const (
 		minSwapped  = 3
 		minOmitted  = 5
 		minReplaced = 7
 	)
-	if max(len(written), len(name)) > min(len(written), len(name))+2 {
+	if max(len(written), len(name)) > min(len(written), len(name))+2 ||
+		strings.HasPrefix(written, "_") != strings.HasPrefix(name, "_") { // _id is metadata beside id
 		return false
 	}
 	a, b := strings.ToLower(withoutSeparators.Replace(written)), strings.ToLower(withoutSeparators.Replace(name))

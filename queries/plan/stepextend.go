@@ -74,8 +74,8 @@ func (e *extendStep) build(b *builder) error {
 	return nil
 }
 
-// checked is an expression that fails if a mask misses its field in a column of objects. It needs no column of its
-// own, which would change the state of later steps.
+// checked is an expression that stops the query if a mask misses its field in a column of objects. It needs no column
+// of its own, which would change the state of later steps.
 type checked struct {
 	dataflow.Expr
 	column int
@@ -85,7 +85,7 @@ type checked struct {
 func (c checked) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 	for _, m := range c.masks {
 		if err := m.Check(b.Columns.Cols[c.column].Value(row)); err != nil {
-			return codecs.Value{}, err
+			return codecs.Value{}, operators.StopError{Err: err}
 		}
 	}
 	return c.Expr.Eval(b, row)

@@ -47,7 +47,8 @@ func TestMasksCoverUnnestedArrays(t *testing.T) {
 	})
 }
 
-// TestMisspeltMasks: a spec is refused if the records show the mistake. If they arrive later, they are dead letters.
+// TestMisspeltMasks: a spec is refused if the records show the mistake. If they arrive later, the query
+// fails at the first, and loses none.
 func TestMisspeltMasks(t *testing.T) {
 	t.Parallel()
 	const record = `{"email":"a","password":"b","user":{"phone":"c"},"lines":[{"card":"d"}]}`
@@ -74,9 +75,14 @@ func TestMisspeltMasks(t *testing.T) {
 				t.Fatal(err)
 			}
 			settle()
-			remedyIn(t, m.firstFailure(), c[1])
+			remedyIn(t, m.status("q").Error, c[1])
 			if rows := m.rowsOf("q"); len(rows) > 0 {
 				t.Errorf("%s writes %s", c[0], rows)
+			}
+			m.mustEdit(spec(later, `"password":false`))
+			settle()
+			if rows := m.rowsOf("q"); len(rows) != 1 {
+				t.Errorf("after the correction of %s, the rows are %s", c[0], rows)
 			}
 			m.must(m.Changes.Delete)
 		}
@@ -86,7 +92,7 @@ func TestMisspeltMasks(t *testing.T) {
 			`,"select":{"*":true,"emial":"md5(email)"}`)), "keeps email")
 		for _, entries := range []string{
 			`"ssn":false`, `"email_hash":"sha256(email)"`, `"Email":"email"`, `"pasword":false,"password":"password"`,
-			`"phone":false,"user":false`, `"line.card":false`,
+			`"phone":false,"user":false`, `"line.card":false`, `"_email":"'x'"`,
 		} {
 			if got := m.diagnostics(spec("in", entries)); got != "" {
 				t.Errorf("%s gets %q", entries, got)
