@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
+	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -18,6 +19,11 @@ type variable struct {
 	// host may receive the value in a header. Without one, the value is a signing key, which never leaves the node, or a
 	// URL, which goes only to its own host.
 	host *receiver
+}
+
+// goesTo reports whether a header may carry the value to a URL. It travels unencrypted only to a port that is listed.
+func (v variable) goesTo(u *url.URL) bool {
+	return v.host != nil && v.host.matches(u.Hostname(), portOf(u)) && (u.Scheme == "https" || v.host.port != "")
 }
 
 // allowVariables reads --webhook-env. An error does not quote the list, in which a shell may have put a value in place
@@ -73,9 +79,9 @@ func (r *Receivers) endpointOf(w *options) (e endpoint, err error) {
 	for _, header := range slices.Sorted(maps.Keys(w.HeadersEnv)) {
 		name := w.HeadersEnv[header]
 		if !slices.ContainsFunc(r.variables, func(v variable) bool {
-			return v.name == name && v.host != nil && v.host.matches(e.url.Hostname(), portOf(e.url))
+			return v.name == name && v.goesTo(e.url)
 		}) {
-			return e, errNotListed("headers_env", name, name+"@"+e.url.Host)
+			return e, errNotListed("headers_env", name, name+"@"+net.JoinHostPort(e.url.Hostname(), portOf(e.url)))
 		}
 		value := strings.TrimSpace(r.getenv(name))
 		if value == "" {

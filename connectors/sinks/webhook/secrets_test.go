@@ -23,9 +23,9 @@ func TestVariables(t *testing.T) {
 	host := server.Listener.Addr().String()
 	values := map[string]string{
 		"URL": server.URL + "/s3cret", "AWAY": "http://127.0.0.1:1/s3cret", "KEY": "Bearer s3cret-key\n", "SIGN": "s3cret",
-		"OTHER": "s3cret", "UNLISTED": server.URL + "/s3cret",
+		"OTHER": "s3cret", "TLS": "s3cret", "UNLISTED": server.URL + "/s3cret",
 	}
-	r, err := ParseReceivers(host, "URL,AWAY,SIGN,OTHER@127.0.0.1:1,KEY@"+host+",UNSET@"+host,
+	r, err := ParseReceivers(host, "URL,AWAY,SIGN,OTHER@127.0.0.1:1,TLS@127.0.0.1,KEY@"+host+",UNSET@"+host,
 		func(name string) string { return values[name] })
 	if err != nil {
 		t.Fatal(err)
@@ -36,7 +36,7 @@ func TestVariables(t *testing.T) {
 	for w, want := range map[*options]string{
 		with("AWAY", "KEY"): "is not a URL at", with("SIGN", "KEY"): "is not a URL at",
 		with("UNLISTED", "KEY"): "add UNLISTED to --webhook-env", with("", "UNSET"): "is not set",
-		with("", "SIGN"): "add SIGN@" + host, with("", "OTHER"): "add OTHER@" + host,
+		with("", "SIGN"): "add SIGN@" + host, with("", "OTHER"): "add OTHER@" + host, with("", "TLS"): "add TLS@" + host,
 	} {
 		_, unsent := r.post(t.Context(), w, delivery{}, &sink.Patience{})
 		for _, err := range []error{r.check(w, nil), unsent} {
