@@ -25,7 +25,7 @@ type Transaction struct {
 
 	moment snapshot.Kept
 	missed atomic.Pointer[missedSources] // nil if there are none
-	read   sync.Map                      // has the names of the tables and views that statements have read
+	read   sync.Map                      // has the names of the tables, views and topics that statements have read
 
 	// A cursor uses the fields below only before its first rows, for which the session waits.
 	tables map[uint64]*tableWrites // by the ID of the topic; each has records
@@ -106,6 +106,7 @@ func (t *Transaction) changesReads() bool { return t != nil && (t.Repeatable || 
 func (t *Transaction) noteRead(tables []snapshot.Table) {
 	for i := 0; t != nil && i < len(tables); i++ {
 		t.read.Store(tables[i].Name, true)
+		t.read.Store(tables[i].Topic, true)
 	}
 }
 
@@ -168,19 +169,28 @@ func (e *execution) checkDrop(ctx context.Context, objects []object, declared []
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(t.tables)), survives) {
 		return nil
 	}
+	for _, o := range objects {
+		if _, read := t.read.Load(o.name); read && o.kind == sql.KindMaterializedView {
+			return errDropAfterRead(o)
+		}
+	}
 	for _, d := range deleted {
-		if _, read := t.read.Load(d.Name); !read {
+		if _, read := t.read.Load(d.Topic); !read {
 			continue
 		}
 		if stored, err := e.hasRecords(ctx, d.Topic); err != nil {
 			return err
 		} else if stored {
-			return sqlstate.Errorf(sqlstate.ActiveSQLTransaction, "cannot drop table %q, because this transaction has read "+
-				"it and has uncommitted writes to another table", d.Name).
-				WithHint("DROP takes effect at once, so a rollback could lose rows. Drop the table after COMMIT.")
+			return errDropAfterRead(object{sql.KindTable, d.Name})
 		}
 	}
 	return nil
+}
+
+func errDropAfterRead(o object) error {
+	return sqlstate.Errorf(sqlstate.ActiveSQLTransaction,
+		"cannot drop %s, because this transaction has read it and has uncommitted writes to another table", o).
+		WithHint("DROP takes effect at once, so a rollback could lose rows. Drop it after COMMIT.")
 }
 
 // noteDropped follows the drop of an object. It discards the writes to topics that have been deleted with it.

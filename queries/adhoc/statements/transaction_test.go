@@ -245,3 +245,20 @@ func TestTruncateOfSeveralTablesIsOneCommit(t *testing.T) {
 		t.Errorf("%d commits", commits)
 	}
 }
+
+// TestDropAfterACopy: the original stays until the copy is committed, however the transaction has read it.
+func TestDropAfterACopy(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE keep (id int);
+		CREATE MATERIALIZED VIEW m AS TABLE t; CREATE VIEW v AS TABLE m; TABLE m`, "1")
+	for _, c := range [][2]string{
+		{"m", "DROP MATERIALIZED VIEW m CASCADE"}, {"v", "DROP TABLE t CASCADE"}, {"topic.t", "DROP TABLE t CASCADE"},
+	} {
+		txn := n.begin(false)
+		txn.want("INSERT INTO keep SELECT id FROM "+c[0], "INSERT 0 1")
+		txn.want(c[1], "25001")
+		txn.End()
+		n.want("TABLE v", "1")
+	}
+}
