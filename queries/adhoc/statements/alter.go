@@ -147,7 +147,8 @@ func (e *execution) replaceTable(ctx context.Context, name string, edit func(*sq
 		hasRecords, err := e.hasRecords(ctx, present.Topic)
 		hasRecords = hasRecords || e.pendingIn(present.Topic) != nil
 		if err = cmp.Or(err, present.CheckAlteration(next, hasRecords)); err != nil || !hasRecords {
-			next.Dropped = nil
+			// The others stay, because an open transaction may still commit values for them.
+			next.Dropped = slices.DeleteFunc(next.Dropped, func(member string) bool { return next.ReaderOf(member) != nil })
 			return next, err
 		}
 		if err := e.checkDropped(ctx, present, next); err != nil {
