@@ -19,7 +19,7 @@ func TestClusterCalls(t *testing.T) {
 	s.want(200, `{"ok":true,"node_id":"n1","shards":[`+
 		`{"shard":1,"kind":"metadata","role":"leader","leader_id":"n1","leader_url":"http://127.0.0.1:1109","term":3,"applied_index":9,"checkpointed_index":8,"log_time_ms":1700000000000,"queued_bytes":0,"document_bytes":0,"partitions":0,"record_bytes":0},`+
 		`{"shard":2,"kind":"data","role":"leader","leader_id":"n1","leader_url":"http://127.0.0.1:1109","term":4,"applied_index":21,"checkpointed_index":20,"log_time_ms":1700000000000,"queued_bytes":5,"document_bytes":0,"partitions":0,"record_bytes":0,"transaction_ranges":{"t":7}}],`+
-		`"raft_log_bytes":4096,"nodes":[{"id":"n1","url":"http://127.0.0.1:1109","disk_free_bytes":42949672960,"disk_bytes":107374182400,"disk_reserve_bytes":536870912}],"cluster_version":{"active":"0.8","supported":"0.8"}}`, "GET", "/cluster", "")
+		`"raft_log_bytes":4096,"nodes":[{"id":"n1","url":"http://127.0.0.1:1109","disk_free_bytes":42949672960,"disk_bytes":107374182400,"disk_reserve_bytes":536870912}],"cluster_version":{"active":"0.9","supported":"0.9"}}`, "GET", "/cluster", "")
 }
 
 // A node whose shard has no leader, or another one, says so.

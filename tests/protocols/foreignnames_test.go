@@ -91,7 +91,7 @@ func TestForeignNames(t *testing.T) {
 		kgo.SASL(plain.Auth{User: "anybody", Pass: "root"}.AsMechanism()))
 	check(nil, producer.BeginTransaction())
 	check(nil, producer.ProduceSync(nodetest.Deadline(t), &kgo.Record{Topic: "shop.t", Value: []byte(`{"w":"b"}`)}).FirstErr())
-	check(root.SQL(t.Context(), `INSERT INTO "shop.t" VALUES ('c')`))
+	check(root.SQL(t.Context(), `INSERT INTO "shop.t" VALUES ('c') ON CONFLICT (w) DO UPDATE SET w = excluded.w`))
 	testenv.Eventually(t, "the view has read what it can", func() bool {
 		return strings.Contains(namingCall{"GET", "/queries/counts/results?offset=1", "", ""}.send(t, launched.URL, "root"), "pay_")
 	})

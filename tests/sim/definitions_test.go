@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"leat/connectors/sources/cdc"
 	"leat/internal/testenv"
 	"leat/queries/source"
+	"leat/queries/spec"
 	"leat/tests/sim"
 )
 
@@ -68,7 +70,7 @@ func TestDefinitions(t *testing.T) {
 			}
 			definitions.alerts.check(c)
 			if r.IntN(2) == 0 {
-				files = exportFiles(c)
+				files = withSecret(exportFiles(c), files)
 			}
 			definitions.compareWithNew(c, files, inserts)
 			definitions.checkDiff(c, definitions.variant())
@@ -104,6 +106,7 @@ func (f *folder) checkDiff(c *sim.Cluster, files []definitionFile) {
 	defer other.Nodes()[0].Stop()
 	applyFiles(other, files, "")
 	changes, has, wanted := applyFiles(c, files, "&prune=1&dry_run=1"), exportFiles(c), exportFiles(other)
+	has, wanted = withSecret(has, f.files()), withSecret(wanted, files)
 	if (changes == 0) != slices.Equal(has, wanted) {
 		c.Fatalf("a dry run finds %d changes between\n%v\nand\n%v", changes, has, wanted)
 	}
@@ -142,6 +145,17 @@ func exportFiles(c *sim.Cluster) []definitionFile {
 	var exported struct{ Files []definitionFile }
 	c.Must(c.Admin.Call("GET", "/definitions", "").Decode(&exported))
 	return exported.Files
+}
+
+var webhookPath = regexp.MustCompile(`/\?key=\d+`)
+
+// withSecret fills in the mask in exported files, with the path that the webhook has in the files that were applied.
+func withSecret(exported, applied []definitionFile) []definitionFile {
+	path := webhookPath.FindString(fmt.Sprint(applied))
+	for i := range exported {
+		exported[i].Text = strings.ReplaceAll(exported[i].Text, "/"+spec.Mask, path)
+	}
+	return exported
 }
 
 // answerOf returns the rows of a statement and its notices.
