@@ -249,5 +249,5 @@ func lossesBy(topic string, present, next, general bus.Retention) []string {
 	default:
 		return nil
 	}
-	return []string{fmt.Sprintf("topic %q loses records, because it is to %s", topic, how)}
+	return []string{fmt.Sprintf("topic %q would lose records, because it would %s", topic, how)}
 }

@@ -185,7 +185,7 @@ func errConcurrent(change, key string, table *sqltable.Definition) error {
 		WithHint("Nothing of the transaction is stored. Begin it again.")
 }
 
-// withoutWrapper returns the error within an conflictError, or else err.
+// withoutWrapper returns the error within a conflictError, or else err.
 func withoutWrapper(err error) error {
 	if conflict, ok := errors.AsType[conflictError](err); ok {
 		return conflict.error

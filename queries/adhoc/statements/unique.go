@@ -65,7 +65,7 @@ func errDuplicateKey(table *sqltable.Definition, record []byte) error {
 	for _, name := range table.Key {
 		c := table.Column(name)
 		var cells codecs.Columns
-		if bad := table.Decoder([]codecs.Path{memberPath(*c)}).Decode([][]byte{record}, &cells); len(bad) > 0 {
+		if bad := table.Decoder([]codecs.Path{c.Path()}).Decode([][]byte{record}, &cells); len(bad) > 0 {
 			return e
 		}
 		value, err := scalar.DecodeCell(c.Type, cells.Cols[0].Value(0))

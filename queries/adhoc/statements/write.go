@@ -251,8 +251,6 @@ func (w *writer) awaitTable(ctx context.Context) (err error) {
 	return err
 }
 
-func memberPath(c sqltable.Column) codecs.Path { return codecs.MemberPath(cmp.Or(c.Member, c.Name)) }
-
 // record encodes row, which consists of SQL values, as the key and the value of a record.
 func (w *writer) record(row []codecs.Value) (key, value []byte, err error) {
 	cells, err := w.encode.Convert(row)
@@ -273,7 +271,7 @@ func (w *writer) decode(record []byte) (row []codecs.Value, err error) {
 	if w.decoder == nil {
 		var paths []codecs.Path
 		for _, c := range w.columns {
-			paths = append(paths, memberPath(c))
+			paths = append(paths, c.Path())
 		}
 		w.decoder = w.declared.Decoder(paths)
 	}

@@ -73,7 +73,7 @@ func (s *indexes) get(t Table, topic *frozenTopic) *index {
 		name += fmt.Sprintf(" %q %q %q", t.Option("format"), t.Option("delimiter"), t.Stored().ColumnNames())
 	}
 	for _, column := range t.keyColumns() {
-		name += fmt.Sprintf(" %d %q %s", column, pathOf(t.Columns[column]), t.Columns[column].Type)
+		name += fmt.Sprintf(" %d %q %s", column, t.Columns[column].Path(), t.Columns[column].Type)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -266,7 +266,7 @@ type keyReader struct {
 func newKeyReader(t Table) keyReader {
 	k := keyReader{table: t.Definition, columns: t.keyColumns(), row: make([]codecs.Value, len(t.Columns))}
 	for _, column := range k.columns {
-		k.paths = append(k.paths, pathOf(t.Columns[column]))
+		k.paths = append(k.paths, t.Columns[column].Path())
 	}
 	k.decoder = t.Decoder(append(slices.Clip(k.paths),
 		codecs.MemberPath(debezium.DeletedMember), codecs.MemberPath(operators.WithdrawnMember)))

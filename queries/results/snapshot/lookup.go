@@ -141,8 +141,6 @@ func (r *Reader) lookupInView(ctx context.Context, t Table, m *Moment) (rows Fou
 	return rows, found, explainDeleted(err)
 }
 
-func pathOf(c sqltable.Column) codecs.Path { return codecs.MemberPath(cmp.Or(c.Member, c.Name)) }
-
 // hasPlainRecords reports whether the row of a key is the JSON in its newest record. It is not if a column
 // needs more of the record than its value.
 func (t Table) hasPlainRecords() bool {

@@ -51,7 +51,7 @@ func RowKeys(table *sqltable.Definition) func(*log.Record) []byte {
 func KeyedAlike(a, b *sqltable.Definition) bool {
 	return slices.EqualFunc(a.Key, b.Key, func(x, y string) bool {
 		c, d := a.Column(x), b.Column(y)
-		return pathOf(*c).Equal(pathOf(*d)) && (c.Type == d.Type || c.Type.IsInteger() && d.Type.IsInteger() ||
+		return c.Path().Equal(d.Path()) && (c.Type == d.Type || c.Type.IsInteger() && d.Type.IsInteger() ||
 			isVarying(c.Type) && isVarying(d.Type))
 	})
 }

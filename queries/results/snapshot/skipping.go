@@ -86,7 +86,7 @@ func (r *Reader) addSkipper(ctx context.Context, t *topics, p *plan.Plan, table 
 	}
 	s := &skipper{ctx: ctx, topic: topic, times: *table.Times, zoneBytes: cmp.Or(r.config.ZoneBytes, defaultZoneBytes)}
 	s.makers.New = func() any { return newZoneMaker(source, table) }
-	column := pathOf(table.Columns[table.Times.Column])
+	column := table.Columns[table.Times.Column].Path()
 	decoding := fmt.Sprintln(table.SkipsBadRecords(), column, source.FormatIDOf([]codecs.Path{column}))
 	s.zones = r.zones.get(fmt.Sprintln(topic.ID, topic.Partitions, decoding), len(topic.partitions))
 	s.summary = zonesSummaryName(decoding)

@@ -28,7 +28,7 @@ type zoneMaker struct {
 func newZoneMaker(source *plan.Source, table Table) *zoneMaker {
 	column := table.Columns[table.Times.Column]
 	m := &zoneMaker{changes: table.Changes}
-	m.decoder, m.framed = source.DecoderOf([]codecs.Path{pathOf(column)})
+	m.decoder, m.framed = source.DecoderOf([]codecs.Path{column.Path()})
 	m.skipsBad = table.SkipsBadRecords()
 	if column.RecordParts() != nil {
 		m.records = m.decoder.(operators.RecordDecoder)

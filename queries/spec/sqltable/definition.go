@@ -119,6 +119,9 @@ type Column struct {
 
 func (c *Column) member() string { return cmp.Or(c.Member, c.Name) }
 
+// Path returns the field of the records that the column reads.
+func (c *Column) Path() codecs.Path { return codecs.MemberPath(c.member()) }
+
 // NameOf returns the name of a table in one text, as topics have it.
 func NameOf(n sql.Name) string {
 	if n.Schema == "" {

@@ -109,7 +109,7 @@ const allowLoss, awaitSources, fromNow = "leat.allow_loss", "leat.await_sources"
 
 // own has the settings that Postgres lacks.
 var own = []definition{
-	{allowLoss, "off", boolean, false, "If it is on, a statement may rebuild views although their results lose rows."},
+	{allowLoss, "off", boolean, false, "If it is on, a statement may lose rows, or break what depends on an object."},
 	{awaitSources, "off", boolean, false, "If it is on, a statement sees what the databases of sources had committed."},
 	{fromNow, "off", boolean, false, "If it is on, a replaced materialized view keeps its state where that is possible."},
 }
