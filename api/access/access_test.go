@@ -51,7 +51,12 @@ func TestMalformedTokens(t *testing.T) {
 			}
 		}
 	}
-	for _, secret := range []string{"dev", "token1", "secret", "pa$word", "$3cr3t!", "50%off%", "a{b}c", "q7Zk+0/fT3xLw9Vb2A==", "AB12_CD34"} {
+	for _, text := range []string{"s3cret@produce:consume", "s3cret@produce=a.:consume=a.+kv"} {
+		if _, err := Parse(text); !strings.Contains(fmt.Sprint(err), "token 2 is the name of a scope") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+	for _, secret := range []string{"dev", "admin", "token1", "secret", "pa$word", "$3cr3t!", "50%off%", "a{b}c", "q7Zk+0/fT3xLw9Vb2A==", "AB12_CD34"} {
 		if tokens, err := Parse(secret); err != nil || !accepts(tokens, secret) {
 			t.Errorf("%q: %v", secret, err)
 		}

@@ -77,7 +77,11 @@ func Parse(text string) (tokens Tokens, err error) {
 		return Tokens{}, nil
 	}
 	seen := make(map[Digest]bool)
-	for i, part := range strings.Split(text, ":") {
+	parts := strings.Split(text, ":")
+	for i, part := range parts {
+		if i > 0 && strings.Contains(parts[i-1], "@") && isScopeList(part) {
+			return Tokens{}, invalid("token %d is the name of a scope: join the scopes of a token with +, not a colon", i+1)
+		}
 		t, secret, err := parseToken(part, i+1)
 		if err != nil {
 			return Tokens{}, err
@@ -132,6 +136,12 @@ func parseToken(text string, position int) (t token, secret string, err error) {
 }
 
 func isWordEnd(r rune) bool { return r == '+' || r == '=' }
+
+// isScopeList reports whether an entry without @ begins with a scope, as in consume or consume=shop.+kv.
+func isScopeList(entry string) bool {
+	words := strings.FieldsFunc(entry, isWordEnd)
+	return !strings.Contains(entry, "@") && len(words) > 0 && slices.Contains(scopeNames(), words[0])
+}
 
 // checkSecret returns an error if the text before the @ of a token cannot be meant as a secret.
 func checkSecret(secret string, position int) error {
