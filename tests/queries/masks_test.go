@@ -76,8 +76,8 @@ func TestMisspeltMasks(t *testing.T) {
 			}
 			settle()
 			remedyIn(t, m.status("q").Error, c[1])
-			if rows := m.rowsOf("q"); len(rows) > 0 {
-				t.Errorf("%s writes %s", c[0], rows)
+			if rows := m.status("q").Rows; rows.Out > 0 {
+				t.Errorf("%s writes %d rows", c[0], rows.Out)
 			}
 			m.mustEdit(spec(later, `"password":false`))
 			settle()
@@ -87,6 +87,11 @@ func TestMisspeltMasks(t *testing.T) {
 			m.must(m.Changes.Delete)
 		}
 		remedyIn(t, m.diagnostics(spec("in", `"phone":false`)), "keeps user.phone")
+		const plain = `"source":{"topic":"in"},"select":{"*":true,"card":false`
+		remedyIn(t, m.diagnostics(named("q", plain+"}")), "keeps lines")
+		if got := m.diagnostics(named("q", plain+`,"lines":false}`)); got != "" {
+			t.Errorf("without the array: %s", got)
+		}
 		remedyIn(t, m.diagnostics(spec("in", `"usr.phone":false`)), "keeps user.phone")
 		remedyIn(t, m.diagnostics(named("q", `"with":{"w":{"source":{"topic":"in"},"select":{"email":"email"}}},`+fromW+
 			`,"select":{"*":true,"emial":"md5(email)"}`)), "keeps email")

@@ -45,12 +45,19 @@ func checkMask(m lower.Mask, columns *codecs.Columns) error {
 	return m.Mistake(meant)
 }
 
-// elsewhere returns a field of v with the name of the masked one, at another place. at is the path of v.
+// elsewhere returns a field of v with the name of the masked one, at another place. If that is in an array, it
+// returns the array, because "select" cannot name the parts of its elements. at is the path of v.
 func elsewhere(m masks.Mask, v codecs.Value, at masks.Path) masks.Path {
-	if v.Kind != codecs.Object || len(at) > codecs.MaxPathSteps {
+	if v.Kind != codecs.Object && v.Kind != codecs.Array || len(at) > codecs.MaxPathSteps {
 		return nil
 	}
 	for name, part := range v.Parts() {
+		if v.Kind == codecs.Array {
+			if part.Kind == codecs.Object && elsewhere(m, part, at) != nil {
+				return at
+			}
+			continue
+		}
 		path := append(slices.Clip(at), name)
 		if m.Names(path) {
 			continue
