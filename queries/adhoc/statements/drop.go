@@ -11,20 +11,21 @@ import (
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltext"
+	"leat/queries/stored/authz"
 )
 
 // dropping is one DROP statement.
 type dropping struct {
 	*execution
 	cascade  bool
-	declared []*sqltable.Definition
+	declared []*sqltable.Definition // including those that the client may not know
 	named    []object
 	visited  []object
 	ordered  []object // each after those that depend on it
 }
 
 func (e *execution) newDropping(ctx context.Context, cascade bool) (*dropping, error) {
-	declared, err := e.queries.Tables.Declarations(ctx)
+	declared, err := e.queries.Tables.Declarations(authz.Unrestricted(ctx))
 	return &dropping{execution: e, cascade: cascade, declared: declared}, cmp.Or(e.Guard.Check(Read, ""), err)
 }
 
@@ -110,8 +111,8 @@ func (d *dropping) add(ctx context.Context, o object) error {
 	for i := 0; i < len(dependents) && err == nil; i++ {
 		switch other := dependents[i]; {
 		case slices.Contains(d.named, other):
-		case other.kind == sql.KindMaterializedView && d.audience().Hides(other.name):
-			return d.errForeignDependent(o)
+		case d.isForeign(ctx, other):
+			return d.errForeignDependent(o, other)
 		case !d.cascade:
 			return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop %s because %s depends on it", o, other).
 				WithHint("Drop that first, or add CASCADE to drop all that depends on it.")
@@ -122,14 +123,24 @@ func (d *dropping) add(ctx context.Context, o object) error {
 	return err
 }
 
-// errForeignDependent returns the error for an object that is read by a materialized view that the client may not know.
-func (d *dropping) errForeignDependent(o object) error {
-	const message = "cannot drop %s because a materialized view that the token does not cover depends on it"
-	if d.cascade {
-		return fault.New(fault.Forbidden, "forbidden", message, o).With("scope", "query")
+// isForeign reports whether the client may not know an object.
+func (d *dropping) isForeign(ctx context.Context, o object) bool {
+	if o.kind == sql.KindMaterializedView {
+		return d.audience().Hides(o.name)
 	}
-	return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, message, o).
-		WithHint("Ask an administrator to drop that view first.")
+	_, err := d.queries.Tables.Declaration(ctx, o.name)
+	return fault.KindOf(err) == fault.Forbidden
+}
+
+// errForeignDependent returns the error for an object with a dependent for which isForeign is true.
+func (d *dropping) errForeignDependent(o, dependent object) error {
+	const message = "cannot drop %s because a %s that the token does not cover depends on it"
+	kind := strings.ToLower(string(dependent.kind))
+	if d.cascade {
+		return fault.New(fault.Forbidden, "forbidden", message, o, kind).With("scope", "query")
+	}
+	return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, message, o, kind).
+		WithHint("Ask an administrator to drop that first.")
 }
 
 // checkTable checks the right to drop a table, and returns its topic if that would be deleted.
@@ -167,6 +178,7 @@ func (d *dropping) dependents(ctx context.Context, o object, topic string) (list
 
 // names reports whether a view names an object. A view that no longer works names what comes before its error.
 func (d *dropping) names(ctx context.Context, view *sqltable.Definition, o object) bool {
+	ctx = authz.Unrestricted(ctx)
 	s, err := sql.ParseSelect(d.queries.SQL.Explicit(ctx, view).Select)
 	if err != nil || ctx.Err() != nil {
 		return false

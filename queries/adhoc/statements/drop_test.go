@@ -100,3 +100,18 @@ func TestDroppedViewHasNotFailed(t *testing.T) {
 		t.Error(logged.String())
 	}
 }
+
+// TestDropWithAForeignView: a view that the token does not cover prevents the drop, and is not named.
+func TestDropWithAForeignView(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE shop.t (id int PRIMARY KEY); INSERT INTO shop.t VALUES (1); CREATE VIEW shop.v AS TABLE shop.t;
+		CREATE VIEW hr.direct AS TABLE shop.t; CREATE VIEW hr.indirect AS TABLE shop.v`, "CREATE VIEW")
+	for statement, state := range map[string]string{
+		"DROP VIEW shop.v": "2BP01", "DROP TABLE shop.t CASCADE": "42501", "DROP SCHEMA shop CASCADE": "42501",
+	} {
+		n.wantOf(Request{SQL: statement, Guard: prefixed{}}, state+"…")
+		n.wantNamed(Request{SQL: statement, Guard: prefixed{}}, "a view that the token does not cover depends on it")
+	}
+	n.want("SELECT * FROM hr.direct, hr.indirect", "1|1")
+}

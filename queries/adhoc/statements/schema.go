@@ -43,7 +43,9 @@ func (e *execution) dropSchemas(ctx context.Context, c *sql.DropSchema) error {
 	}
 	var objects []object
 	for _, declared := range d.declared {
-		objects = append(objects, objectOf(declared))
+		if o := objectOf(declared); !d.isForeign(ctx, o) {
+			objects = append(objects, o)
+		}
 	}
 	for _, q := range all {
 		objects = append(objects, object{sql.KindMaterializedView, q.Name})
