@@ -3,6 +3,7 @@ package statements
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -150,6 +151,9 @@ func (e *execution) replaceTable(ctx context.Context, name string, edit func(*sq
 			// The others stay, because an open transaction may still commit values for them.
 			next.Dropped = slices.DeleteFunc(next.Dropped, func(member string) bool { return next.ReaderOf(member) != nil })
 			return next, err
+		}
+		if missing := present.StoredColumnsMissingIn(next); missing != nil && e.Transaction.mayHaveCopied(present.Topic) {
+			return nil, errDropAfterRead(fmt.Sprintf("column %q", missing[0]))
 		}
 		if err := e.checkDropped(ctx, present, next); err != nil {
 			return nil, err

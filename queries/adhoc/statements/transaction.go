@@ -110,6 +110,15 @@ func (t *Transaction) noteRead(tables []snapshot.Table) {
 	}
 }
 
+// mayHaveCopied reports whether uncommitted writes may have values from a table, a view or a topic. t may be nil.
+func (t *Transaction) mayHaveCopied(name string) bool {
+	if !t.HasWrites() {
+		return false
+	}
+	_, read := t.read.Load(name)
+	return read
+}
+
 // pendingIn returns the uncommitted records of the transaction in a topic, or nil if there are none.
 func (e *execution) pendingIn(name string) *snapshot.Pending {
 	if !e.Transaction.HasWrites() {
@@ -170,26 +179,26 @@ func (e *execution) checkDrop(ctx context.Context, objects []object, declared []
 		return nil
 	}
 	for _, o := range objects {
-		if _, read := t.read.Load(o.name); read && o.kind == sql.KindMaterializedView {
-			return errDropAfterRead(o)
+		if o.kind == sql.KindMaterializedView && t.mayHaveCopied(o.name) {
+			return errDropAfterRead(o.String())
 		}
 	}
 	for _, d := range deleted {
-		if _, read := t.read.Load(d.Topic); !read {
+		if !t.mayHaveCopied(d.Topic) {
 			continue
 		}
 		if stored, err := e.hasRecords(ctx, d.Topic); err != nil {
 			return err
 		} else if stored {
-			return errDropAfterRead(object{sql.KindTable, d.Name})
+			return errDropAfterRead(objectOf(d).String())
 		}
 	}
 	return nil
 }
 
-func errDropAfterRead(o object) error {
+func errDropAfterRead(what string) error {
 	return sqlstate.Errorf(sqlstate.ActiveSQLTransaction,
-		"cannot drop %s, because this transaction has read it and has uncommitted writes to another table", o).
+		"cannot drop %s, because this transaction has read it and has uncommitted writes", what).
 		WithHint("DROP takes effect at once, so a rollback could lose rows. Drop it after COMMIT.")
 }
 

@@ -261,4 +261,12 @@ func TestDropAfterACopy(t *testing.T) {
 		txn.End()
 		n.want("TABLE v", "1")
 	}
+	n.want(`CREATE TABLE goals (id int PRIMARY KEY, owner text, manager text); INSERT INTO goals VALUES (1, 'ann')`, "INSERT 0 1")
+	for _, copying := range []string{"UPDATE goals SET manager = owner", "UPDATE goals SET manager = owner WHERE id = 1"} {
+		txn := n.begin(false)
+		txn.want(copying, "UPDATE 1")
+		txn.want("ALTER TABLE goals DROP owner", "25001 at goals")
+		txn.End()
+	}
+	n.want("SELECT owner FROM goals", "ann")
 }
