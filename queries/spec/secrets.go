@@ -130,8 +130,8 @@ func Unmasked(text []byte, stored ...[]byte) ([]byte, Problems) {
 		if n == w.url {
 			what, field = "the URL of the webhook", "url_env"
 		}
-		w.report.Invalid(n, "%s has the mask %s, but this query has no stored value for it at this host: write the whole "+
-			"value, or name a variable of the node in %q and list it in --webhook-env", what, Mask, field)
+		w.report.Invalid(n, "%s has the mask %s, but no query of this name has stored a value for it and this host: "+
+			"write the whole value, or name a variable of the node in %q and list it in --webhook-env", what, Mask, field)
 		return ""
 	}), w.report.Problems()
 }

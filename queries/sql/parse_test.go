@@ -33,7 +33,7 @@ func TestRefusedStatements(t *testing.T) {
 		"SELECT * FROM t QUALIFY ^rank() OVER () = 1":            "subquery",
 		"SELECT * FROM page^-views":                              "double quotes",
 		"SELECT a, ^FROM t":                                      "last comma",
-		"SELECT 1; ^BEGIN":                                       "0A000: BEGIN is not supported; hint: Leave it out",
+		"SELECT 1; ^BEGIN":                                       "0A000: BEGIN is not supported; hint: A transaction needs a session",
 		"^CREATE UNIQUE INDEX ON t (a)":                          "a unique index is not",
 		"CREATE TABLE t AS ^EXECUTE p":                           "Write the SELECT",
 		"CREATE TABLE t (a int ^UNIQUE)":                         "PRIMARY KEY",

@@ -1,10 +1,10 @@
 package queries
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
-	"context"
 
 	"leat/internal/loss"
 	"leat/log/bus"
@@ -117,7 +117,9 @@ func TestKVSinkIsStopped(t *testing.T) {
 			t.Fatalf("status %+v", s)
 		}
 		wantFault(t, m.Changes.Delete(t.Context(), "q"), loss.CodeRows, nil, "has yet to write 1 of its rows")
-		m.must(func(ctx context.Context, name string) error { return m.Changes.Delete(loss.WithConsent(ctx, true), name) })
+		m.must(func(ctx context.Context, name string) error {
+			return m.Changes.Delete(loss.WithConsent(ctx, true), name)
+		})
 		m.stop()
 		b.Interfere(nil)
 		rows := 0
