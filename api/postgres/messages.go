@@ -151,6 +151,8 @@ func (c *conn) query(m *pgproto3.Query) error {
 		last := i == len(list)-1
 		if tag, err = c.session.Run(ctx, list[i], len(list) > 1, last); err == nil && last {
 			err = c.session.EndImplicit(ctx) // as in Postgres, the last tag confirms the commit
+		} else if _, reads := list[i].Command.(*sql.Select); err == nil && !reads {
+			err = c.session.CommitBeforeViews(ctx, list[i+1:])
 		}
 		if err == nil {
 			c.complete(tag)

@@ -50,3 +50,16 @@ func TestUnknownSettingOfLeatDoesNotPreventALogin(t *testing.T) {
 	c.want(`CREATE TABLE t (a int); BEGIN; SET LOCAL leat.refuse_writes_in_transaction = off; INSERT INTO t VALUES (1);
 		COMMIT; TABLE t`, "[[1]]")
 }
+
+// TestScriptShowsItsWritesInViews: a script commits early only if that is the way to a current view.
+func TestScriptShowsItsWritesInViews(t *testing.T) {
+	t.Parallel()
+	c := connect(t, start(t, "").url(""))
+	c.want(`CREATE TABLE t (id int PRIMARY KEY); CREATE MATERIALIZED VIEW m AS SELECT count(*) AS n FROM t;
+		CREATE VIEW v AS TABLE m`, "[]")
+	c.want(`INSERT INTO t VALUES (1); SELECT 1; TABLE v`, "[[1]]")
+	c.want(`INSERT INTO t VALUES (2); TABLE t; SELECT 1/0`, "22012")
+	c.want(`INSERT INTO t VALUES (3); TABLE m; INSERT INTO t VALUES (1)`, "23505")
+	c.want(`BEGIN; INSERT INTO t VALUES (4); TABLE m`, "[[1]]")
+	c.want(`ROLLBACK; TABLE t`, "[[1]]")
+}

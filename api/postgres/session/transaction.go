@@ -49,6 +49,31 @@ func (s *Session) EndImplicit(ctx context.Context) error {
 	return s.commit(ctx)
 }
 
+// CommitBeforeViews commits the writes of a script early if only reads follow them, and one of those reads a
+// materialized view, which would otherwise lack the writes. rest has the statements that have yet to run. It has no
+// effect after BEGIN.
+func (s *Session) CommitBeforeViews(ctx context.Context, rest []sql.Statement) error {
+	if s.block.open || !s.HasWrites() {
+		return nil
+	}
+	var reads []*sql.Select
+	for _, statement := range rest {
+		switch c := statement.Command.(type) {
+		case *sql.Select:
+			reads = append(reads, c)
+		case *sql.CopyTo:
+			reads = append(reads, c.Select)
+		default:
+			return nil
+		}
+	}
+	r := s.request(nil)
+	if slices.ContainsFunc(reads, func(c *sql.Select) bool { return s.config.Executor.ReadsMaterializedView(ctx, r, c) }) {
+		return s.commit(ctx)
+	}
+	return nil
+}
+
 // HasWrites reports whether the transaction has uncommitted writes.
 func (s *Session) HasWrites() bool { return s.block.txn.HasWrites() }
 

@@ -2,9 +2,11 @@ package statements
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 
 	"leat/codecs"
+	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
@@ -75,6 +77,19 @@ func (p *Prepared) execute(ctx context.Context, e *execution) error {
 		return err
 	}
 	return e.to.Complete(tag)
+}
+
+// ReadsMaterializedView reports whether a SELECT names one, directly or through plain views. It is false if the
+// statement is not valid.
+func (x *Executor) ReadsMaterializedView(ctx context.Context, r Request, s *sql.Select) (reads bool) {
+	_ = x.do(ctx, r, nil, func(ctx context.Context, e *execution) error { // the execution reports any error
+		q, err := e.bindNow(ctx, s, sql.Options{})
+		reads = err == nil && slices.ContainsFunc(q.catalog.Found(), func(d *sqltable.Definition) bool {
+			return d.Kind == sqltable.Query
+		})
+		return err
+	})
+	return reads
 }
 
 // Describe returns the columns of a statement without executing it; nil if it returns no rows. For COPY … FROM they
