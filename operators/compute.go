@@ -73,8 +73,8 @@ func (c *Compute) Widen(b *dataflow.Batch) {
 	}
 }
 
-// StopError is the error of a valid row that shows a mistake in the spec. It makes the query fail instead of leaving the
-// row out, so the row is read again after an edit.
+// StopError is the error of a valid row that shows a mistake in the spec. It makes the query fail instead of leaving
+// the row out, so the row is read again after an edit.
 type StopError struct{ Err error }
 
 func (e StopError) Error() string { return e.Err.Error() }
