@@ -30,7 +30,7 @@ func TestRetentionWarnings(t *testing.T) {
 		},
 		"a limit of a partition": {
 			`{"topic":"t","partition":1,"ttl_ms":5}`, "retention", noTTL, "partitions [1]",
-			`{"topic":"t","partition":1,"ttl_ms":null}`,
+			`{"topic":"t","partition":1,"ttl_ms":null,"max_bytes":null}`,
 		},
 		"a topic that is created again": {
 			`{"topic":"t","ttl_ms":5,"cleanup":"compact,delete"}`, "topics", `{"name":"t","partitions":4,"compact":true}`,
