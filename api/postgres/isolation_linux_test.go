@@ -29,7 +29,7 @@ func TestConcurrentWritesAgainstPostgres(t *testing.T) {
 			`INSERT INTO log VALUES (1); UPDATE t SET v = 9 WHERE k = 1`,
 			`UPDATE t SET v = 8 WHERE k = 1; TABLE t; UPDATE t SET v = v + 1 WHERE k = 1`,
 			`TRUNCATE t; INSERT INTO t VALUES (1, 1); UPDATE t SET v = 2`,
-			`INSERT INTO t VALUES (4, 4); ALTER TABLE t DROP COLUMN v; DELETE FROM t WHERE k = 4`,
+			`INSERT INTO t VALUES (4, 4); ALTER TABLE t ADD COLUMN w int; DELETE FROM t WHERE k = 4`,
 			`DROP TABLE t; CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t VALUES (1); DELETE FROM t WHERE k IN (1, 2)`,
 		} {
 			if got, want := writeAfter(leat, change, write), writeAfter(pg, change, write); got != want {

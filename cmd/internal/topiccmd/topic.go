@@ -144,7 +144,7 @@ func newTopicDelete(s *cli.Session) *cobra.Command {
 		Use:     "delete TOPIC",
 		Short:   "Delete a topic and its records",
 		Long:    "Delete a topic and its records. That is refused while a query, a table or a view uses the topic.",
-		Example: "  leat topic delete flights",
+		Example: "  leat topic delete flights --allow-loss",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			remove := c.DeleteTopic
 			if allowLoss {
