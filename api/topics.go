@@ -107,7 +107,7 @@ func (h *topicHandler) update(req *transport.Request, o *transport.Object) (a gr
 	if err != nil {
 		return a, err
 	}
-	if int32(partitions) > t.Partitions && !t.Owned {
+	if int32(partitions) > t.Partitions && t.Source() == "" {
 		if err := h.queries.CheckTopicGrowth(req.Deadline(), req.Grants, t.Name); err != nil {
 			return a, err
 		}
@@ -226,7 +226,7 @@ func (h *topicHandler) delete(req *transport.Request) (a deletedTopic, err error
 	if err != nil {
 		return a, err
 	}
-	if !t.Owned { // the deletion refuses those of sources with better advice
+	if t.Source() == "" { // the deletion refuses those of sources with better advice
 		if err := h.queries.CheckTopicDeletion(req.Deadline(), req.Grants, t.Name); err != nil {
 			return a, err
 		}

@@ -173,7 +173,7 @@ func (r *call) deleteNamed(ctx context.Context, name string) (bus.Topic, error) 
 
 // checkDeletion refuses the deletion of a topic that is in use.
 func (r *call) checkDeletion(ctx context.Context, t bus.Topic) error {
-	if d := r.server.config.Dependents; d != nil && !t.Owned {
+	if d := r.server.config.Dependents; d != nil && t.Source() == "" {
 		return d.CheckTopicDeletion(ctx, r.rights, t.Name)
 	}
 	return nil

@@ -70,7 +70,7 @@ func (s *Service) usersOf(ctx context.Context, topics []string) ([]string, error
 	var tables []string
 	for _, d := range declared {
 		// A table over a source's topic has no rows of its own, and serves again if the source returns.
-		if t, _ := s.topics.Topic(d.Topic); slices.Contains(topics, d.Topic) && !t.Owned {
+		if t, _ := s.topics.Topic(d.Topic); slices.Contains(topics, d.Topic) && t.Source() == "" {
 			tables = append(tables, describeDependent("table", d.Name, authz.CheckTable(ctx, d.Name)))
 		}
 	}
