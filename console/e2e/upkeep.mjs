@@ -120,17 +120,6 @@ check('a version that somebody else has deleted disappears, without advice to de
   await call('DELETE', '/subjects/twice')
 })
 
-check('a schema that another refers to stays, and the reason is shown', async () => {
-  await register('shop.money', record('Money'))
-  const references = [{ name: 'Money', subject: 'shop.money', version: 1 }]
-  await register('orders-value', record('Order', { name: 'price', type: 'Money' }), { references })
-  await open('schemas', 'shop.money')
-  await press(page, button('Delete version 1'))
-  await answer('Delete')
-  await told(/refer/)
-  assert.deepEqual(await call('GET', '/subjects'), ['orders-value', 'shop.money'])
-})
-
 check('a topic that a query reads is deleted only after a second question', async () => {
   await call('POST', '/broker/topics', { name: 'used' })
   await call('POST', '/queries', { name: 'reader', source: { topic: 'used' } })
@@ -142,6 +131,17 @@ check('a topic that a query reads is deleted only after a second question', asyn
   await answer('Delete anyway')
   await told('used deleted')
   await call('DELETE', '/queries/reader')
+})
+
+check('a schema that another refers to stays, and the reason is shown', async () => {
+  await register('shop.money', record('Money'))
+  const references = [{ name: 'Money', subject: 'shop.money', version: 1 }]
+  await register('orders-value', record('Order', { name: 'price', type: 'Money' }), { references })
+  await open('schemas', 'shop.money')
+  await press(page, button('Delete version 1'))
+  await answer('Delete')
+  await told(/refer/)
+  assert.deepEqual(await call('GET', '/subjects'), ['orders-value', 'shop.money'])
 })
 
 check('a token gets the buttons only where it has the scope admin', async () => {
