@@ -13,7 +13,6 @@ import (
 	"leat/api/transport"
 	"leat/internal/fault"
 	"leat/internal/howto"
-	"leat/internal/loss"
 	"leat/queries/definitions"
 )
 
@@ -74,15 +73,13 @@ func (h *Definitions) Export(req *transport.Request) (a ExportedDefinitions, _ e
 func (h *Definitions) Apply(req *transport.Request) (a AppliedDefinitions, _ error) {
 	req.HideBody() // the options of a sink may have a secret
 	r := definitions.Request{Audit: auditChanges(req.Auditor())}
-	var errs [6]error
+	var errs [5]error
 	var waitMs int64
-	var allowLoss bool
 	r.Scope, errs[0] = scopeOf(req)
 	r.DryRun, errs[1] = req.Params.Flag("dry_run")
 	r.Prune, errs[2] = req.Params.Flag("prune")
-	allowLoss, errs[3] = req.Params.Flag("allow_loss")
-	r.FromNow, errs[4] = req.Params.Flag("from_now")
-	waitMs, errs[5] = req.Params.Integer("wait_ms", 0, maxStatementTime.Milliseconds(), time.Minute.Milliseconds())
+	r.FromNow, errs[3] = req.Params.Flag("from_now")
+	waitMs, errs[4] = req.Params.Integer("wait_ms", 0, maxStatementTime.Milliseconds(), time.Minute.Milliseconds())
 	err := cmp.Or(errs[:]...)
 	if err == nil {
 		r.Files, err = readFiles(req, h.limits.BodyBytes)
@@ -91,7 +88,7 @@ func (h *Definitions) Apply(req *transport.Request) (a AppliedDefinitions, _ err
 		return a, err
 	}
 	r.Wait = time.Duration(waitMs) * time.Millisecond
-	ctx := loss.WithConsent(req.WhileConnected(req.Timeout(definitionTime+r.Wait)), allowLoss)
+	ctx := req.WhileConnected(req.Timeout(definitionTime + r.Wait))
 	a.Result, err = h.definer.Apply(withSamples(ctx, req), r)
 	return a, err
 }

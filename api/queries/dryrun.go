@@ -5,13 +5,12 @@ import (
 
 	"leat/api/httperror"
 	"leat/api/transport"
-	"leat/internal/loss"
 	"leat/queries/manage/change"
 	"leat/queries/plan/sample"
 )
 
 // assess answers PUT /queries/{name}?dry_run=1 with Created. It changes nothing.
-func (h *Handler) assess(req *transport.Request, how change.Method, spec []byte, allowLoss bool) error {
+func (h *Handler) assess(req *transport.Request, how change.Method, spec []byte) error {
 	switch {
 	case how == "":
 		return httperror.InvalidParameter("dry_run", `needs the parameter "state"`)
@@ -26,7 +25,7 @@ func (h *Handler) assess(req *transport.Request, how change.Method, spec []byte,
 	err = h.retryUnknown(req, func() (err error) {
 		ctx := withSamples(withLimits(req.Deadline(), req), req)
 		defer sample.Release(ctx)
-		a.Assessment, a.Warnings, err = h.queries.Changes.Assess(loss.WithConsent(ctx, allowLoss), how, spec)
+		a.Assessment, a.Warnings, err = h.queries.Changes.Assess(ctx, how, spec)
 		return err
 	})
 	if err != nil {

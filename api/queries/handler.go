@@ -16,7 +16,6 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/internal/fault"
-	"leat/internal/loss"
 	"leat/log/bus"
 	"leat/queries/manage/change"
 	"leat/queries/manage/preview"
@@ -87,13 +86,12 @@ func (h *Handler) Put(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	allowLoss, err := req.Params.Flag("allow_loss")
-	dryRun, other := req.Params.Flag("dry_run")
-	if err := cmp.Or(err, other); err != nil {
+	dryRun, err := req.Params.Flag("dry_run")
+	if err != nil {
 		return err
 	}
 	if dryRun {
-		return h.assess(req, change.Method(state), written, allowLoss)
+		return h.assess(req, change.Method(state), written)
 	}
 	if state != "" {
 		action, change := "edit", h.queries.Changes.Edit
@@ -109,7 +107,7 @@ func (h *Handler) Put(req *transport.Request) error {
 				`Parameter "node" cannot be combined with state=keep; use state=rebuild to move `+
 					"the query").With("parameter", "node")
 		case err == nil:
-			return h.createSpec(req, action, written, plain, h.editing(change, allowLoss))
+			return h.createSpec(req, action, written, plain, h.editing(change))
 		case !isUnknown(err):
 			return err
 		}
@@ -141,9 +139,9 @@ func onNode(ctx context.Context, req *transport.Request) context.Context {
 type accept func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
 
 // editing adapts Edit, Rebuild or Replace to the results of Create: existing is always true.
-func (h *Handler) editing(edit accept, allowLoss bool) accept {
+func (h *Handler) editing(edit accept) accept {
 	return func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error) {
-		if name, warnings, _, err = edit(loss.WithConsent(ctx, allowLoss), body); err == nil {
+		if name, warnings, _, err = edit(ctx, body); err == nil {
 			warnings = append(warnings, h.queries.Changes.BrokenViews(ctx, name)...)
 		}
 		return name, warnings, true, err
