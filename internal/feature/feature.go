@@ -41,6 +41,10 @@ var Tiering = Feature{Since: V08, Name: "object store for old records"}
 // WebhookVariables are the options with which a webhook takes its URL and its headers from the node's environment.
 var WebhookVariables = Feature{Since: V09, Name: "options url_env and headers_env"}
 
+// Changes are what a query stores so that a change gives the rows of a fresh run: the difference between two versions,
+// the refusal of a replacement, and the option live_from.
+var Changes = Feature{Since: V09, Name: "live_from or differences between versions"}
+
 // Has reports whether a cluster of version v may use f.
 func (v Version) Has(f Feature) bool { return v >= f.Since }
 

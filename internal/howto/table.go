@@ -9,6 +9,7 @@ const (
 	EditQuery       Call = "`PUT /queries/%s?state=keep` (body: the spec)"
 	ReplaceQuery    Call = "`PUT /queries/%s?state=replace` (body: the spec)"
 	RebuildQuery    Call = "`PUT /queries/%s?state=rebuild` (body: the spec)"
+	ChangeWithSpec  Call = "`PUT /queries/%s` (body: the new spec)"
 	EditWithSpec    Call = "`PUT /queries/%s?state=keep` (body: the new spec)"
 	ReplaceWithSpec Call = "`PUT /queries/%s?state=replace` (body: the new spec)"
 	RebuildWithSpec Call = "`PUT /queries/%s?state=rebuild` (body: the new spec)"
@@ -83,10 +84,11 @@ type Translation struct {
 func Table() []Translation {
 	return []Translation{
 		{ShowQuery, `"leat query show %s"`, "SELECT * FROM leat_catalog.status WHERE name = '%s'"},
-		{EditQuery, `"leat query edit %s"`, ""},
+		{EditQuery, `"leat query edit %s --from-now"`, ""},
 		{ReplaceQuery, `"leat query edit %s --replace"`, ""},
 		{RebuildQuery, `"leat query edit %s --rebuild"`, ""},
-		{EditWithSpec, `"leat query edit %s -f SPEC.json"`, ""},
+		{ChangeWithSpec, `"leat query edit %s -f SPEC.json"`, ""},
+		{EditWithSpec, `"leat query edit %s --from-now -f SPEC.json"`, ""},
 		{ReplaceWithSpec, `"leat query edit %s --replace -f SPEC.json"`, ""},
 		{RebuildWithSpec, `"leat query edit %s --rebuild -f SPEC.json"`, ""},
 		{MoveQuery, `"leat query edit %s --rebuild --node %s"`, ""},
