@@ -138,3 +138,14 @@ func (s *Service) AwaitSwitch(ctx context.Context, names []string) (pending []st
 		}
 	}
 }
+
+// failureOf returns the error of the job of a version, or "" if it has not failed. v may be nil.
+func (s *Service) failureOf(v *catalogue.Query) string {
+	if v == nil {
+		return ""
+	}
+	if st, err := s.statuses.StatusOf(v, false); err == nil && st.State == runner.StateFailed {
+		return st.Error
+	}
+	return ""
+}

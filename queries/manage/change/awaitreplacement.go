@@ -1,0 +1,43 @@
+package change
+
+import (
+	"context"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+)
+
+// AwaitReplacement waits until the replacement of the named query has taken over. If it has been refused or has failed,
+// err has the kind Conflict. If ctx ends first, rebuilding is true. It returns at once if the query has no replacement,
+// and does not wait for a rebuild without a handover.
+func (s *Service) AwaitReplacement(ctx context.Context, name string) (rebuilding bool, err error) {
+	// A failure is stored in the shard of the query, but a job on this node shows it earlier.
+	const failureCheck = 50 * time.Millisecond
+	if s.topics.Barrier(ctx, bus.MetaShard) != nil {
+		return true, nil // the change has been stored, so the caller must not report an error
+	}
+	for {
+		changed := s.catalogue.Changed()
+		q, err := s.catalogue.Find(name)
+		if err != nil {
+			return false, err
+		}
+		committed := s.docs.DocsChanged(q.Shard)
+		next := s.rebuildOf(q)
+		if next == nil || next.Handover == nil || s.runsNoJobs || q.Rebuild != nil && !runsRebuild(q) {
+			return next != nil, nil
+		}
+		if cause := s.failureOf(q.Rebuild); cause != "" {
+			return false, fault.New(fault.Conflict, "not_replaceable", "query %q keeps its old spec, because the new one "+
+				"has failed: %s", name, cause)
+		}
+		select {
+		case <-changed:
+		case <-committed:
+		case <-s.clock.After(failureCheck):
+		case <-ctx.Done():
+			return true, nil
+		}
+	}
+}
