@@ -34,6 +34,8 @@ type Delay struct {
 	Ms int64 `json:"ms"`
 	// OfAppends means that the distance is measured from append times, as with "max_delay", and not from event times.
 	OfAppends bool `json:"of_appends,omitempty"`
+	// LiveFrom is Source.LiveFrom.
+	LiveFrom int64 `json:"live_from,omitempty"`
 }
 
 // Edits lists the fields in which two parsed queries or stages differ, by the rules of Differences.
@@ -64,7 +66,7 @@ func editOf(n *Node, member string) Edit {
 	switch {
 	case IsPace(n.Name) && (in.isSource() || in.isTable()):
 		e.Kind = PaceEdit
-	case (n.Name == "max_delay" || n.Name == "max_out_of_orderness") && (in.isSource() || in.isTable()),
+	case isDelay(n.Name) && (in.isSource() || in.isTable()),
 		n.Name == "allowed_lateness" && (in.isSpec() || in.isJoin() || in.isWindow()):
 		e.Kind = DelayEdit
 	case n.isDelivery():
@@ -78,6 +80,10 @@ func editOf(n *Node, member string) Edit {
 // IsPace reports whether a member of a source only decides how the watermark moves from now on.
 func IsPace(member string) bool {
 	return member == "idle_timeout" || member == "idle_advance" || member == "max_ahead"
+}
+
+func isDelay(member string) bool {
+	return member == "max_delay" || member == "live_from" || member == "max_out_of_orderness"
 }
 
 // deliveryMembers lists, by kind of sink, the members whose change is a DeliveryEdit.

@@ -20,7 +20,7 @@ var (
 		"select", "emit", "allowed_lateness", "sink", "late", "on_error", "ttl", "max_state_bytes", "max_disk_bytes",
 		"results", "with", "top", "sql", "tables"}
 	sourceMembers = []string{"topic", "start", "until", "filter", "event_time", "event_time_unit", "time_zone",
-		"max_delay", "max_out_of_orderness", "max_ahead",
+		"max_delay", "live_from", "max_out_of_orderness", "max_ahead",
 		"idle_timeout", "idle_advance", "format", "schema", "message", "envelope", "columns", "delimiter"}
 )
 

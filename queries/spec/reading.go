@@ -33,7 +33,7 @@ func TableOptions() []string {
 
 // timeMembers are the members of a source that only a stream or a versioned table has.
 var timeMembers = []string{
-	"event_time", "event_time_unit", "max_delay", "max_out_of_orderness", "max_ahead", "idle_advance",
+	"event_time", "event_time_unit", "max_delay", "live_from", "max_out_of_orderness", "max_ahead", "idle_advance",
 }
 
 // isTable reports whether the source is a table. The right side of as_of is read as a stream of versions instead.

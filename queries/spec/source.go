@@ -85,7 +85,7 @@ func (p *parser) topicMembers(n *Node, s *Source) {
 	if s.IdleAdvance = p.Flag(advance); s.IdleAdvance && n.Member("idle_timeout") == nil {
 		p.Invalid(advance, `"idle_advance" needs "idle_timeout", the time without new records after which it applies`)
 	}
-	s.MaxDelay = p.maxDelay(n, s.Topic)
+	s.MaxDelay, s.LiveFrom = p.maxDelay(n, s.Topic), p.liveFrom(n)
 	p.formatOf(n, s)
 	s.Envelope = p.envelope(n)
 	p.describeTopic(s)
@@ -116,6 +116,18 @@ func (p *parser) maxDelay(source *Node, topic string) (ms int64) {
 		p.Invalid(source.Member(name), `%q cannot be combined with "max_delay", which replaces it: remove %[1]q`, name)
 	}
 	return p.positive(m, `"max_delay" must be at least 1ms, because it takes time to store a record`)
+}
+
+// liveFrom reads the field "live_from" of a source.
+func (p *parser) liveFrom(source *Node) (ms int64) {
+	m := source.Member("live_from")
+	if m == nil {
+		return 0
+	}
+	if source.Member("max_delay") == nil {
+		p.Invalid(m, `"live_from" needs "max_delay", which applies to the records that are stored from then on`)
+	}
+	return max(0, p.appendTime(m))
 }
 
 // Instants reads the format of event times.

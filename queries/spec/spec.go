@@ -87,6 +87,7 @@ type Source struct {
 	Timeless          bool               // see Reading
 	Instants          codecs.Instants    // how event times are written
 	MaxDelay          int64              // ms from an event to its append time; 0 = event times move the watermark
+	LiveFrom          int64              // append time in epoch ms before which MaxDelay does not apply; 0 = none
 	MaxAhead          int64              // ms; 0 = any distance
 	MaxOutOfOrderness int64              // ms
 	IdleTimeout       int64              // ms; 0 = there is none

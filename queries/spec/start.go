@@ -74,7 +74,7 @@ func (p startReader) start(n *Node) Start {
 	case "offset":
 		return Start{Kind: StartOffset, Offsets: p.offsets(m)}
 	case "timestamp":
-		return Start{Kind: StartTimestamp, Timestamp: p.timestamp(m)}
+		return Start{Kind: StartTimestamp, Timestamp: p.appendTime(m)}
 	default:
 		p.members(n, []string{"offset", "timestamp"}, nil)
 	}
@@ -102,16 +102,16 @@ func (p startReader) offsets(n *Node) map[int32]log.Offset {
 	return offsets
 }
 
-func (p startReader) timestamp(n *Node) int64 {
-	const wanted = `"timestamp" must be an append time, like "2024-03-05T14:07:00Z" or in seconds or milliseconds ` +
-		`since 1970`
+// appendTime reads an instant, and returns it in epoch ms.
+func (p *Reader) appendTime(n *Node) int64 {
+	const wanted = `%q must be an append time, like "2024-03-05T14:07:00Z" or in seconds or milliseconds since 1970`
 	if n.Kind != codecs.String && (n.Kind != codecs.Int || n.Value.Int() < 0) {
-		p.Invalid(n, wanted)
+		p.Invalid(n, wanted, n.Name)
 		return math.MaxInt64
 	}
 	ms, err := codecs.Moment(n.Value)
 	if err != nil {
-		p.Invalid(n, wanted+": %v", err)
+		p.Invalid(n, wanted+": %v", n.Name, err)
 		return math.MaxInt64
 	}
 	return ms

@@ -176,6 +176,11 @@ func (s Subject) OnTable(topic string, o Option, inSpec string) string {
 	return inSpec
 }
 
+// HistoryAdvice says how to keep "max_delay" from making old records late that were loaded before the live ones.
+func (s Subject) HistoryAdvice() string {
+	return "if they are history, set " + s.OptionName("live_from") + " to a time after they were stored"
+}
+
 // AheadAdvice says how to keep records from the future from moving the watermark of a topic.
 func (s Subject) AheadAdvice(topic string) string {
 	if s.IsSQL { // max_ahead alone would keep the state, and with it the watermark

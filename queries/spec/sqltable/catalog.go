@@ -309,6 +309,7 @@ func (c *Catalog) Readings(uses []sql.Use) (list []spec.Reading) {
 		if c.once && !timeless && hasTimes && r.Options["max_out_of_orderness"] == nil {
 			r.Options = e.whole.clone().sourceOptions() // the input ends, so the join can wait for all of it
 			delete(r.Options, "max_delay")
+			delete(r.Options, "live_from")
 			r.Options["max_out_of_orderness"] = codecs.AppendJSONString(nil, codecs.FormatDuration(codecs.MaxDurationMs))
 		}
 		list = append(list, r)
