@@ -88,9 +88,14 @@ func (p *Plan) Delays() []spec.Delay { return DelaysOf(p.Sources) }
 func DelaysOf(sources []Source) (list []spec.Delay) {
 	for i := range sources {
 		s := &sources[i]
-		list = append(list, spec.Delay{Ms: s.WatermarkDelay(), OfAppends: s.MaxDelay > 0})
+		list = append(list, spec.Delay{Ms: s.WatermarkDelay(), OfAppends: s.MaxDelay > 0, LiveFrom: s.LiveFrom})
 	}
 	return list
+}
+
+// HasLiveFrom reports whether a source of the query has "live_from".
+func (p *Plan) HasLiveFrom() bool {
+	return slices.ContainsFunc(p.Sources, func(s Source) bool { return s.LiveFrom > 0 })
 }
 
 // IsStateless reports whether each result follows from a single record.

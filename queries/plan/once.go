@@ -31,7 +31,7 @@ func (p *Plan) OverAllRecords() *Plan {
 	for i := range all.Sources {
 		s := &all.Sources[i]
 		s.Start = spec.Start{Kind: spec.StartEarliest}
-		s.MaxDelay, s.IdleTimeout, s.IdleAdvance = 0, 0, false
+		s.MaxDelay, s.LiveFrom, s.IdleTimeout, s.IdleAdvance = 0, 0, 0, false
 		if ordered := s.Table || s.Writer == nil && s.EventTime == operators.AppendTime; !ordered {
 			s.MaxOutOfOrderness = 2 * dataflow.MaxEventTime // the whole range of event times
 		}

@@ -79,6 +79,7 @@ func (s *Source) node(id string) explain.Node {
 	}
 	for name, ms := range map[string]int64{
 		"idle_timeout_ms": s.IdleTimeout, "max_ahead_ms": s.MaxAhead, "max_delay_ms": s.MaxDelay,
+		"live_from_ms": s.LiveFrom,
 	} {
 		if ms > 0 {
 			n.Detail[name] = ms
@@ -119,7 +120,11 @@ func (s *Source) timeText() string {
 		text += ", time zone " + s.Instants.Zone.String()
 	}
 	if s.MaxDelay > 0 {
-		return text + ", appended within " + spec.FormatDuration(s.MaxDelay)
+		text += ", appended within " + spec.FormatDuration(s.MaxDelay)
+		if s.LiveFrom > 0 {
+			text += " from " + spec.InstantText(s.LiveFrom) + " on"
+		}
+		return text
 	}
 	text += ", out of order by up to " + spec.FormatDuration(s.MaxOutOfOrderness)
 	if s.MaxAhead > 0 {

@@ -19,6 +19,7 @@ const source: Member[] = [
   m('query', 'a stage to read, or another query', '"${}"', { values: ['@stages'] }),
   m('event_time', 'when it happened: a field or expression', '"${}"', expression),
   m('max_delay', 'how long after its event a record may be stored', '"${5s}"', { values: durations }),
+  m('live_from', 'records stored before this time are never late', '"${}"'),
   m('max_out_of_orderness', 'how far the watermark stays behind', '"${10m}"', { values: durations }),
   m('idle_timeout', 'pass over partitions silent for so long', '"${30s}"', { values: durations }),
   m('idle_advance', 'go on with the clock while all are silent', '${true}', { values: ['true', 'false'] }),

@@ -86,6 +86,13 @@ func (p *Progress) orNoMatch(w Wait) Wait {
 
 // logTimeWait explains that rows need no further record to come out.
 func (p *Progress) logTimeWait(source *plan.Source) Wait {
+	for i := range p.Plan.Sources {
+		if s := &p.Plan.Sources[i]; s.LiveFrom > p.Now.UnixMilli() && !s.Apart {
+			name := p.OptionName("live_from")
+			return Wait{noRowsWatermark, fmt.Sprintf("rows wait until %s, the %s of topic %q",
+				spec.InstantText(s.LiveFrom), name, s.Topic), "if the history has been loaded, set an earlier " + name}
+		}
+	}
 	advice := "no action is needed: rows are written when they are complete, because the watermark follows the clock"
 	if delay := source.WatermarkDelay(); delay > 0 {
 		advice += " with a delay of " + spec.FormatDuration(delay)

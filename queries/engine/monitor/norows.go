@@ -308,7 +308,8 @@ func (p *Progress) late() Wait {
 	if slices.ContainsFunc(p.Plan.Sources, hasMaxDelay) {
 		name := p.OptionName("max_delay")
 		return Wait{noRowsLate, message + ", because they were stored more than " + name + " after their events",
-			showLate(p.Subject) + " shows them, and a longer " + name + " would wait for them; " + p.RunOnce()}
+			showLate(p.Subject) + " shows them, and a longer " + name + " would wait for them; " + p.HistoryAdvice() +
+				", with " + p.RecomputeOrRebuild() + "; " + p.RunOnce()}
 	}
 	change := fmt.Sprintf(`set "max_out_of_orderness" in %s to at least that with %s`, p.Source(topics...),
 		p.Rebuild()) // a replacement would keep the watermark

@@ -164,6 +164,9 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 			return v, err
 		}
 	}
+	if err := c.requireLiveFrom(ctx, p.HasLiveFrom()); err != nil {
+		return v, err
+	}
 	for _, to := range p.Sinks {
 		for _, f := range to.Features {
 			if err := c.require(ctx, f); err != nil {
@@ -180,6 +183,14 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 	}
 	v.LabelsSeen, err = c.labelsSeen(ctx, p)
 	return v, err
+}
+
+// requireLiveFrom returns an error if "live_from" is used, and a node of the cluster may not know it.
+func (c *compiler) requireLiveFrom(ctx context.Context, used bool) error {
+	if !used {
+		return nil
+	}
+	return c.require(ctx, feature.Changes)
 }
 
 // revalidate recompiles the spec in body inside a catalogue transaction. The transaction then conflicts with concurrent

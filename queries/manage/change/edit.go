@@ -150,6 +150,9 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 	if next, err = s.withNamedSymbols(ctx, q, e, names, next, compile, compare); err != nil {
 		return err
 	}
+	if err := s.compiler.requireLiveFrom(ctx, next.HasLiveFrom()); err != nil {
+		return err
+	}
 	changes := compare(next)
 	e.changes = changes
 	if err := s.checkChanges(ctx, q, changes); err != nil {

@@ -133,6 +133,9 @@ func (s *Service) declare(
 	if next, err = change.Declare(present); err != nil {
 		return present, nil, err
 	}
+	if err := s.compiler.requireLiveFrom(ctx, next.Options["live_from"] != nil); err != nil {
+		return present, nil, err
+	}
 	if present == nil {
 		next = new(*next)
 		next.CanonicalKeys = next.NeedsCanonicalKeys()

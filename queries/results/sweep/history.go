@@ -61,7 +61,7 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 			switch {
 			case err != nil:
 				return 0, err
-			case start == 0 || progress.Highest == nil:
+			case start == 0 || !hasReadTimes(&progress, earlier.Parsed.Topics()[i]):
 				continue
 			case earlier.Parsed.HasStages(), earlier.Parsed.Rows.Facts().CrossesWindows:
 				return math.MaxInt64, nil // a record also affects later windows
@@ -74,7 +74,7 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 			if err != nil {
 				return allHistory(err)
 			}
-			highest, err := s.highestRead(&p.Sources[0], int32(partition), *progress.Highest)
+			highest, err := s.highestRead(&p.Sources[0], int32(partition), progress.Highest)
 			if err != nil {
 				return allHistory(err)
 			}
@@ -143,13 +143,23 @@ func startOf(topics bus.Topics, source *plan.Source, partition int32) (log.Offse
 	return source.StartIn(topics, p)
 }
 
+// hasReadTimes reports whether a query may have read a record with an event time from a partition of a source. Records
+// before "live_from" leave no highest time.
+func hasReadTimes(p *checkpoint.PartitionProgress, source *spec.Source) bool {
+	return p.Highest != nil || source.LiveFrom > 0 && p.Offset > p.From
+}
+
 // highestRead returns a bound of the times that a query has read from a partition, given the highest one in its
 // checkpoint. With "max_delay", that time stands still during a gap.
-func (s *Sweeper) highestRead(source *plan.Source, partition int32, savedMs int64) (dataflow.Time, error) {
+func (s *Sweeper) highestRead(source *plan.Source, partition int32, saved *int64) (dataflow.Time, error) {
+	savedMs := int64(dataflow.MinTime)
+	if saved != nil {
+		savedMs = *saved
+	}
 	if source.MaxDelay == 0 {
 		return dataflow.Time(savedMs), nil
 	}
-	gaps, err := s.Topics.Gaps(source.Topic, partition)
+	gaps, err := source.Gaps(s.Topics, partition)
 	if gap, ok := gaps.At(savedMs + 1); ok {
 		savedMs = gap.UntilMs
 	}

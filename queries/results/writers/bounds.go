@@ -114,7 +114,7 @@ func (w *writer) byMaxDelay(
 		if read[p].Offset < times[p].End {
 			continue
 		}
-		gaps, err := w.index.topics.Gaps(source.Topic, int32(p))
+		gaps, err := source.Gaps(w.index.topics, int32(p))
 		if err != nil {
 			return nil, err
 		}

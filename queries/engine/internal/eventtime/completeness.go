@@ -142,7 +142,8 @@ type topicTime struct {
 	topics  bus.Topics
 	topic   string
 	bounded bool // true if the job stops at fixed offsets, and so ignores newly added partitions
-	excuses bool // true if time stands still in the gaps of a partition, as it does for "max_delay"
+	// excused is the source in whose gaps time stands still, as it does for "max_delay"; nil if it never does.
+	excused *plan.Source
 	buf     []byte
 }
 
@@ -175,10 +176,10 @@ func (t *topicTime) completeUpTo(
 // excuse applies the gaps of a partition to times that have just been read from it. If wanted is in a gap, it is
 // reached only at the end of that. The clock is set back by the difference, so that the caller does not poll earlier.
 func (t *topicTime) excuse(partition int32, c completeness, wanted dataflow.Time) (completeness, error) {
-	if !t.excuses {
+	if t.excused == nil {
 		return c, nil
 	}
-	gaps, err := t.topics.Gaps(t.topic, partition)
+	gaps, err := t.excused.Gaps(t.topics, partition)
 	if err != nil {
 		return c, fmt.Errorf("ask for the outages of %s/%d: %w", t.topic, partition, err)
 	}

@@ -20,7 +20,9 @@ type watermarkTime struct {
 func (e *timeSourceFactory) watermarkOf(s *plan.Source) watermarkTime {
 	own := topicTime{topics: e.topics, topic: s.Topic}
 	if s.Writer == nil {
-		own.excuses = s.MaxDelay > 0
+		if s.MaxDelay > 0 {
+			own.excused = s
+		}
 		return watermarkTime{&own, s.WatermarkDelay()}
 	}
 	of := &queryTime{factory: e, input: s, results: own, ofWatermark: true, reached: dataflow.MinTime}

@@ -182,7 +182,7 @@ func (r *Reader) Refresh(topics bus.Topics) (bool, error) {
 // have shown that these records exist, by a read or by Refresh.
 func (r *Reader) GapsBefore(topics bus.Topics, end log.Offset) (bus.Gaps, error) {
 	if r.Source.MaxDelay > 0 && end > r.gapsEnd {
-		gaps, err := topics.Gaps(r.Topic, r.Partition)
+		gaps, err := r.Source.Gaps(topics, r.Partition)
 		if err != nil {
 			return nil, fmt.Errorf("look at %s: %w", r, err)
 		}

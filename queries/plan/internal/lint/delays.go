@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/log"
 	"leat/queries/plan/sample"
 	"leat/queries/spec"
 	"leat/queries/spec/advice"
@@ -19,12 +20,13 @@ import (
 const shortDelayMs, longDelayMs = 5000, 60_000
 
 // delays samples the source's records, and returns their delays (append time minus event time) in ms, in ascending
-// order.
+// order. It leaves out the records before "live_from".
 func (l *Linter) delays(ctx context.Context, s *Source) (delays []int64) {
 	if l.Records == nil {
 		return nil
 	}
 	records := slices.DeleteFunc(l.reader(ctx).Outer(s.Topic), s.maySkip)
+	records = slices.DeleteFunc(records, func(r log.Record) bool { return r.TimeMs < s.LiveFrom })
 	for i := 0; i < len(records); i += 1 + len(records)/sample.MaxRecords {
 		for _, t := range s.EventTimes(ctx, records[i:i+1]) {
 			delays = append(delays, records[i].TimeMs-int64(t))
@@ -172,6 +174,8 @@ func (l *Linter) delayWarnings(ctx context.Context) (warnings spec.Warnings) {
 			query.RunOnce())
 		if delays[len(delays)-1] <= longDelayMs {
 			text += ", and " + query.Spell(advice.Set("max_delay", spec.FormatDuration(longDelayMs))) + " would cover them"
+		} else {
+			text += "; " + query.HistoryAdvice()
 		}
 		if !slices.Contains(warnings, text) {
 			warnings = append(warnings, text)

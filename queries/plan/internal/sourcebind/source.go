@@ -46,6 +46,7 @@ type Source struct {
 	Instants          codecs.Instants // the unit and time zone in which event times are written
 	ByTimestamp       bool            // the topic is copied from Kafka, and its Kafka timestamps are the event times
 	MaxDelay          int64           // if not 0, the watermark is the append time minus this delay
+	LiveFrom          int64           // with MaxDelay: there is no watermark before this append time; see Gaps
 	MaxOutOfOrderness int64
 	// MaxAhead is how far a record's event time may exceed its append time and still advance the watermark. 0 means no
 	// limit.
@@ -75,7 +76,7 @@ func Unbound(s *spec.Source) Source {
 		Topic: s.Topic, Writer: s.Writer, Start: s.Start, UntilEnd: s.UntilEnd, Table: s.Table != nil,
 		Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness, MaxDelay: s.MaxDelay,
 		AllowedLateness: s.LatenessMs, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
-		Static: s.Static, Described: s.Described, ByPrimaryKey: hasPrimaryKey(s),
+		LiveFrom: s.LiveFrom, Static: s.Static, Described: s.Described, ByPrimaryKey: hasPrimaryKey(s),
 		NamesKey: s.Table != nil && s.Table.Key != nil, ReplacedByMaxDelay: spec.ReplacedByMaxDelay(s.At),
 	}
 }
