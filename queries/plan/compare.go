@@ -30,6 +30,10 @@ func (p *Plan) editable() *statecompat.Plan {
 		stage := d.Stages[i]
 		stage.Groups, stage.ViewsGroups = t.grouping(s), s.Final && p.viewedGroups() != nil
 		stage.Identities, stage.FilterID, stage.OutputID = t.identities(s), t.filterID(s), t.outputID(s)
+		stage.ConditionsID = combine(stage.FilterID, filters(s.steps, t.ungrouped(s))...).id
+		if stage.ViewsGroups {
+			stage.Viewed = d.Stages[slices.Index(p.stages, p.viewedGroups().inputs[0])]
+		}
 		if s.groups != nil {
 			stage.Having = t.selected(s).of(s.groups.having).id
 		}

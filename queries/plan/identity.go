@@ -164,18 +164,21 @@ func (t *tracer) rankingID(s *stage) string {
 // filterID returns statecompat.Stage.FilterID.
 func (t *tracer) filterID(s *stage) string {
 	var inputs []origin
-	add := func(steps []step, rows scope) {
-		for _, of := range steps {
-			if f, is := of.(*filter); is {
-				inputs = append(inputs, rows.of(f.condition))
-			}
-		}
-	}
 	for _, from := range s.sources {
-		add(from.steps, t.source(from))
+		inputs = append(inputs, combine("", filters(from.steps, t.source(from))...))
 	}
 	if s.join == nil || !s.Final || s.rows.OverTables() {
-		add(s.steps, t.ungrouped(s))
+		inputs = append(inputs, filters(s.steps, t.ungrouped(s))...)
 	}
 	return combine("", inputs...).id
+}
+
+// filters returns the origins of the conditions of the plain filters among steps.
+func filters(steps []step, rows scope) (list []origin) {
+	for _, of := range steps {
+		if f, is := of.(*filter); is {
+			list = append(list, rows.of(f.condition))
+		}
+	}
+	return list
 }

@@ -22,6 +22,7 @@ type Change struct {
 	Warning string `json:"-"`
 
 	harmless      bool // it cannot be the reason why an operator stores other rows
+	exactness     exactness
 	newSink       *NewSink
 	rewrites      bool // see Changes.RewriteGroups
 	choosesSchema bool // see Changes.ChooseSchema

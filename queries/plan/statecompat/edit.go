@@ -122,7 +122,7 @@ func (s stageEdit) changes() (list Changes) {
 			continue
 		}
 		c := s.ofField(e)
-		c.At, c.Member = at, member
+		c.At, c.Member, c.exactness = at, member, exactnessOf(s.old, s.next, e)
 		list = append(list, c)
 	}
 	return list

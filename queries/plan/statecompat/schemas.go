@@ -29,7 +29,7 @@ func ofSourceSchemas(old, next *Plan) (changes Changes) {
 		if next.Query.Statement == nil {
 			c.At = next.Query.Topics()[i].At.Pointer()
 		}
-		c.Member = c.At
+		c.Member, c.exactness = c.At, exactnessOfAnyEdit(old, next)
 		changes = append(changes, c)
 	}
 	return changes

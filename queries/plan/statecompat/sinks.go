@@ -113,6 +113,6 @@ func ofSinkSchema(old, next *Plan, changes Changes) Changes {
 	default:
 		return nil
 	}
-	c.At, c.Member = "/sink", "/sink"
+	c.At, c.Member, c.exactness = "/sink", "/sink", exact
 	return Changes{c}
 }

@@ -52,10 +52,13 @@ type Stage struct {
 	// identifies the filters whose rows may be stored, and OutputID the names and the values of the output fields.
 	Identities         []Identity
 	FilterID, OutputID string
+	ConditionsID       string // identifies all filters before the groups
 	// PatternInputs names the columns that a pattern keeps of the rows that wait for the watermark.
 	PatternInputs []string
-	// ViewsGroups means that the stage is over tables, but only selects from the changing groups of a stream.
+	// ViewsGroups means that the stage is over tables, but only selects from the changing groups of a stream. Viewed is
+	// the stage that has these groups.
 	ViewsGroups bool
+	Viewed      *Stage
 	// ExtendsJoin means that an edit has changed the columns of the join, so its buffered rows may differ from Stored.
 	ExtendsJoin       bool
 	AsksForEarlyPairs bool // the spec asks a join to emit matches on arrival, without waiting for the watermark
