@@ -2,6 +2,7 @@ package sourcebind
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/recordkey"
 	"leat/internal/fault"
+	"leat/log"
 	"leat/queries/spec"
 )
 
@@ -46,6 +48,10 @@ func (b *Binding) bindFormat(s *topicSource) {
 	}
 	b.setMessage(&q, s)
 	f, err := b.sourceFormat(&q, s)
+	if err == nil && b.keepsJSON(s, f) {
+		q.Pin = codecs.FormatJSON
+		f, err = b.sourceFormat(&q, s)
+	}
 	if err != nil {
 		b.reportFormatError(s.spec, err)
 		return
@@ -59,6 +65,20 @@ func (b *Binding) bindFormat(s *topicSource) {
 	if !s.Debezium {
 		s.fields.Format = f
 	}
+}
+
+// keepsJSON reports whether a new version of a query has to read a source as the existing one does, although the topic
+// has got the schema f since. That is so while the topic has records in JSON, which f could not decode. Records with a
+// schema ID are read in both formats.
+func (b *Binding) keepsJSON(s *topicSource, f codecs.Format) bool {
+	isChosen := s.spec.Format != "" || s.spec.Schema != "" || s.spec.Message != "" || s.SQLTable != nil
+	if b.History == nil || b.Pins != nil || b.DescribesTable || isChosen || f == nil || f.String() == codecs.FormatJSON {
+		return false
+	}
+	if pin, _ := b.History.Pin(b.parsed.Name, s.Topic); pin != codecs.FormatJSON {
+		return false
+	}
+	return slices.ContainsFunc(b.History.Outer(b.ctx, s.Topic), func(r log.Record) bool { return json.Valid(r.Value) })
 }
 
 // formatID returns a string that identifies how a topic is decoded. The string omits the "format" and "schema" options
