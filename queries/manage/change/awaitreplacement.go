@@ -6,6 +6,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/spec"
 )
 
 // AwaitReplacement waits until the replacement of the named query has taken over. If it has been refused or has failed,
@@ -26,7 +27,7 @@ func (s *Service) AwaitReplacement(ctx context.Context, name string) (rebuilding
 		committed := s.docs.DocsChanged(q.Shard)
 		next := s.rebuildOf(q)
 		if next == nil || next.Handover == nil || s.runsNoJobs || q.Rebuild != nil && !runsRebuild(q) {
-			return next != nil, nil
+			return next != nil, q.RefusalError()
 		}
 		if cause := s.failureOf(q.Rebuild); cause != "" {
 			return false, fault.New(fault.Conflict, "not_replaceable", "query %q keeps its old spec, because the new one "+
@@ -40,4 +41,14 @@ func (s *Service) AwaitReplacement(ctx context.Context, name string) (rebuilding
 			return true, nil
 		}
 	}
+}
+
+// ReplacementWarnings returns what the replacement that has made the current version of the named query has found out
+// about late rows and dead letters. It is for a caller that has waited for that replacement.
+func (s *Service) ReplacementWarnings(name string) spec.Warnings {
+	q, err := s.catalogue.Find(name)
+	if err != nil || q.Handover == nil || q.Rebuild != nil {
+		return nil
+	}
+	return q.Handover.Warnings
 }

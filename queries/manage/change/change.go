@@ -82,7 +82,7 @@ func New(c Config) *Service {
 	}
 	s.rebuilder = &rebuilder{
 		node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, compiler: s.compiler, statuses: c.Statuses,
-		runner: c.Runner, readerGuard: s.readerGuard,
+		runner: c.Runner, readerGuard: s.readerGuard, losses: s.losses, lossChecks: map[string]*lossCheck{},
 	}
 	return s
 }

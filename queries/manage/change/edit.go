@@ -87,7 +87,8 @@ func fieldsMissingInOldRows(old, edited *catalogue.Query) (added []string) {
 }
 
 // putText stores body as the user's original text, with its comments and white space, in the newest version of q. The
-// spec itself stays the same. It reports whether the text is unchanged, in which case it stores nothing.
+// spec itself stays the same. It reports whether the text is unchanged, in which case it stores nothing. It also
+// removes a refusal.
 func putText(t *bus.Txn, q *catalogue.Query, body []byte) (unchanged bool, err error) {
 	e := q.Entry
 	of := &e.Version
@@ -96,10 +97,10 @@ func putText(t *bus.Txn, q *catalogue.Query, body []byte) (unchanged bool, err e
 		e.Rebuild, of = &next, &next
 	}
 	text := originalText(body)
-	if text == of.Text {
+	if text == of.Text && e.Refusal == nil {
 		return true, nil
 	}
-	of.Text = text
+	of.Text, e.Refusal = text, nil
 	return false, catalogue.Put(t, e)
 }
 

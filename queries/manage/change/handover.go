@@ -30,12 +30,14 @@ import (
 //     continues from its checkpoint.
 //  3. No row of the new version is visible in its results or its sinks before it has taken over.
 //  4. The old version is kept until then, see package retention.
+//  5. The step "replace" follows a lossCheck of the last pass. Without consent, a loss ends the handover with a
+//     catalogue.Refusal.
 
 // maxHaltingPass is the longest pass after which the old job is halted. The query emits nothing during the next pass,
 // which is about as long.
 const maxHaltingPass = time.Second
 
-// advanceHandover takes the step "halt" or "replace" for q if it is due.
+// advanceHandover takes the step "halt" or "replace" for q if it is due, or refuses the handover.
 func (rb *rebuilder) advanceHandover(ctx context.Context, q *catalogue.Query) error {
 	next := rb.runner.Find(q.Rebuild.ID)
 	if next == nil {
@@ -48,20 +50,30 @@ func (rb *rebuilder) advanceHandover(ctx context.Context, q *catalogue.Query) er
 		return err
 	case stuck != nil && !next.HasEnded():
 		return rb.giveUpOn(ctx, q, stuck)
-	case next.HasEnded(), pass != nil && pass.Incomplete: // the handover cannot be completed now
+	case next.HasEnded():
+		return rb.endFailedHandover(ctx, q, next)
+	case pass != nil && pass.Incomplete: // the handover cannot be completed now
 		return rb.setHalt(ctx, q, false)
-	case pass == nil:
-		return nil
 	}
+	hasStopped := rb.hasStopped(q) // before the checkpoint is loaded, so that this is the last one
 	saved, version, err := checkpoint.Load(rb.docs, q.Shard, q.ID)
+	if err != nil {
+		return err
+	}
+	isLast := pass != nil && pass.Halting && q.IsHalting() && hasStopped && version == pass.Version
+	found, err := rb.checkLosses(ctx, q, isLast)
 	switch {
 	case err != nil:
 		return err
+	case found.refusal != nil:
+		return rb.refuse(ctx, q, *found.refusal)
+	case pass == nil || !found.caughtUp:
+		return nil
 	case !q.IsHalting():
 		// If the old job has committed nothing since, no further pass begins, and the last one would be empty.
 		isClose := pass.Took <= maxHaltingPass || version == pass.Version
-		return rb.setHalt(ctx, q, isClose && rb.readersKeepUp(q) || rb.hasStopped(q))
-	case !pass.Halting || !rb.hasStopped(q) || version != pass.Version:
+		return rb.setHalt(ctx, q, isClose && rb.readersKeepUp(q) || hasStopped)
+	case !isLast:
 		return nil
 	}
 	if saved.IsWithinOutput() && !q.Rebuild.Handover.AllowLoss {
@@ -73,7 +85,7 @@ func (rb *rebuilder) advanceHandover(ctx context.Context, q *catalogue.Query) er
 	if done, err := rb.haltReaders(ctx, q); err != nil || !done {
 		return err
 	}
-	return rb.replace(ctx, q)
+	return rb.replace(ctx, q, found.warnings...)
 }
 
 // isStillReady reports whether q, which advanceHandover has found ready, may be replaced. It runs in the transaction of

@@ -62,7 +62,7 @@ func (c *compiler) lossesBySchemas(ctx context.Context, q *catalogue.Query, next
 	if fault.CodeOf(err) == registry.CodeSchemaNotFound && !next.IsStateless() {
 		return sweep.LossList{{Text: "a schema that it has read records with has been deleted permanently"}}
 	} else if fault.Retryable(err) {
-		return sweep.LossList{{Text: "its schemas cannot be compared now: " + err.Error()}}
+		return sweep.LossList{{Text: "its schemas cannot be compared now: " + err.Error(), Err: err}}
 	} else if err != nil {
 		return nil
 	}

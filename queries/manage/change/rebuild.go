@@ -166,11 +166,11 @@ func (s *Service) isSwitching(q *catalogue.Query) bool {
 	return err == nil && parts.Last().Topic != output.Results.Topic(q.ID)
 }
 
-// withoutRebuild returns the catalogue entry of q with any rebuild in progress cancelled. It adds the cleanup of the
-// cancelled version to transaction t.
+// withoutRebuild returns the catalogue entry of q with any rebuild in progress cancelled, and without a refusal. It adds
+// the cleanup of the cancelled version to transaction t.
 func (s *Service) withoutRebuild(t *bus.Txn, q *catalogue.Query) catalogue.Entry {
 	e := q.Entry
-	e.Rebuild = nil
+	e.Rebuild, e.Refusal = nil, nil
 	if q.Rebuild != nil {
 		s.catalogue.PutCleanup(t, q.Rebuild)
 	}

@@ -13,6 +13,7 @@ import (
 	"leat/queries/manage/internal/runner"
 	"leat/queries/manage/status"
 	"leat/queries/node/supervisor"
+	"leat/queries/results/sweep"
 	"leat/queries/sink"
 	"leat/queries/sink/remote"
 	"leat/queries/stored/catalogue"
@@ -33,10 +34,16 @@ type rebuilder struct {
 	docs        bus.ShardedDocs
 	catalogue   *catalogue.Catalogue
 	runsNoJobs  bool // see Service
+	losses      sweep.Losses
+	lossChecks  map[string]*lossCheck // by the ID of the new version
 }
 
 // rebuildPollInterval is the interval between two checks whether a rebuild has caught up.
 const rebuildPollInterval = 250 * time.Millisecond
+
+// minHandoverPoll is the first interval after a change of the catalogue while a handover waits. The steps of readers
+// have no signal, and the old version is halted meanwhile. The interval doubles up to rebuildPollInterval.
+const minHandoverPoll = 10 * time.Millisecond
 
 // stepTimeout limits each call of advanceRebuild, so that a rebuild whose shard has no quorum does not block the other
 // rebuilds.
@@ -44,10 +51,11 @@ const stepTimeout = 5 * time.Second
 
 // runRebuilds advances all rebuilds until ctx ends.
 func (rb *rebuilder) runRebuilds(ctx context.Context) {
-	for ctx.Err() == nil {
+	for handoverPoll := minHandoverPoll; ctx.Err() == nil; {
 		changed, moved := rb.catalogue.Changed(), rb.node.LeadersChanged()
-		var poll <-chan time.Time
+		var poll, soon <-chan time.Time
 		list, _ := rb.catalogue.All() // safe to ignore: the runner logs undecodable catalogue entries
+		rb.dropLossChecks(list)
 		for _, q := range list {
 			if !rb.node.Leads(newest(q).Shard) {
 				// Another node runs the rebuild, but this node may still run the current version's job. If a table change has
@@ -65,10 +73,16 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 			if !done || err != nil {
 				poll = rb.node.Clock.After(rebuildPollInterval)
 			}
+			if !done && err == nil && (q.Rebuild == nil || q.Rebuild.Handover != nil) {
+				soon = rb.node.Clock.After(handoverPoll)
+			}
 		}
 		select {
 		case <-ctx.Done():
 		case <-changed:
+			handoverPoll = minHandoverPoll
+		case <-soon:
+			handoverPoll = min(2*handoverPoll, rebuildPollInterval)
 		case <-moved:
 		case <-rb.runner.TablesChanged():
 		case <-rb.runner.HandoverChanged():
@@ -159,8 +173,8 @@ func (rb *rebuilder) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
 	return true, nil
 }
 
-// replace makes the rebuilt version of q its current version.
-func (rb *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
+// replace makes the rebuilt version of q its current version. The warnings are for its Handover.
+func (rb *rebuilder) replace(ctx context.Context, q *catalogue.Query, warnings ...string) error {
 	err := rb.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		now, err := rb.catalogue.Find(q.Name)
 		if fault.KindOf(err) == fault.NotFound {
@@ -169,15 +183,17 @@ func (rb *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
 		if err != nil || now.Rebuild == nil || now.Rebuild.ID != q.Rebuild.ID || !runsRebuild(now) {
 			return true, err
 		}
+		e := now.Entry
 		if q.Rebuild.Handover != nil {
 			if ready, err := rb.isStillReady(q, now); err != nil || !ready {
 				return true, err
 			}
+			e = withHandover(now, new(*now.Rebuild.Handover))
+			e.Rebuild.Handover.Warnings = warnings
 		}
-		e := now.Entry
 		e.Run = cmp.Or(e.Run, e.ID)
 		old := e.Version
-		old.Text = "" // only the text of the current spec is ever shown
+		old.Text, old.Refusal = "", nil // only those of the current version are ever shown
 		e.Earlier = append(slices.Clone(e.Earlier), old)
 		for i := range e.Earlier {
 			e.Earlier[i].Sweep = cmp.Or(e.Earlier[i].Sweep, catalogue.SweepDue)

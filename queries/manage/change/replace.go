@@ -186,6 +186,9 @@ func (s *Service) planHandover(
 	} else if obstacle != "" {
 		return nil, nil, nil, errNotReplaceable(q, obstacle+": "+s.adviceOnObstacle(q))
 	}
+	if err := storedRefusal(q, built, next); err != nil && !loss.Allowed(ctx) {
+		return nil, nil, nil, err
+	}
 	old, err := s.catalogue.Compile(ctx, q)
 	if fault.Retryable(err) {
 		return nil, nil, nil, err

@@ -14,6 +14,7 @@ import (
 
 // Rebuilding returns the named queries that have not yet switched to their new version, in dependency order. It ignores
 // paused and deleted queries. If a rebuild has failed, the error has the SQLSTATE ObjectNotInPrerequisiteState.
+// If a replacement has been refused, it is the Conflict "rows_lost".
 func (s *Service) Rebuilding(names []string) (pending []string, _ error) {
 	list, err := s.inDependencyOrder(names)
 	if err != nil {
@@ -33,10 +34,11 @@ func (s *Service) Rebuilding(names []string) (pending []string, _ error) {
 		}
 		follows := outdated != "" || newest(q).Truncated != nil ||
 			slices.ContainsFunc(q.WriterNames(), func(writer string) bool { return slices.Contains(pending, writer) })
-		if q.Rebuild != nil && !follows {
-			if st, err := s.statuses.StatusOf(q.Rebuild, false); err == nil && st.State == runner.StateFailed {
-				return nil, errRebuildFailed(q.Name, st.Error)
-			}
+		if cause := s.failureOf(q.Rebuild); cause != "" && !follows {
+			return nil, errRebuildFailed(q.Name, cause)
+		}
+		if err := q.RefusalError(); err != nil && !follows {
+			return nil, err
 		}
 		if follows || s.rebuildOf(q) != nil {
 			pending = append(pending, q.Name)
@@ -108,7 +110,8 @@ func (s *Service) Unsettled() (map[string]bool, error) {
 // rebuilt or truncated since q was planned.
 func (s *Service) isSettled(q *catalogue.Query) bool {
 	writer, err := s.catalogue.Outdated(q)
-	return err == nil && writer == "" && q.Rebuild == nil && q.Truncated == nil && s.compiler.tables.Outdated(q) == ""
+	return err == nil && writer == "" && q.Rebuild == nil && q.Refusal == nil && q.Truncated == nil &&
+		s.compiler.tables.Outdated(q) == ""
 }
 
 func errRebuildFailed(name, cause string) error {
@@ -139,12 +142,14 @@ func (s *Service) AwaitSwitch(ctx context.Context, names []string) (pending []st
 	}
 }
 
-// failureOf returns the error of the job of a version, or "" if it has not failed. v may be nil.
+// failureOf returns the error of the job of a new version, or "" if it has not failed. v may be nil. A replacement that
+// misses deleted records does not count, because it is about to be refused.
 func (s *Service) failureOf(v *catalogue.Query) string {
 	if v == nil {
 		return ""
 	}
-	if st, err := s.statuses.StatusOf(v, false); err == nil && st.State == runner.StateFailed {
+	if st, err := s.statuses.StatusOf(v, false); err == nil && st.State == runner.StateFailed &&
+		!s.awaitsRefusal(v) {
 		return st.Error
 	}
 	return ""

@@ -84,7 +84,8 @@ type Status struct {
 	// CountsSince has the fields whose aggregates were added by an edit, with the time of that edit in milliseconds. They
 	// lack the records that the query had processed until then.
 	CountsSince map[string]int64 `json:"counts_since_ms,omitempty"`
-	// Rebuild is the status of the version that is being built to replace this one, or nil.
+	// Rebuild is the status of the version that is being built to replace this one, or nil. After a refusal it has
+	// the state "failed", and little more than the spec and the error.
 	Rebuild *Status `json:"rebuild,omitempty"`
 
 	Touched authz.Touched `json:"-"`
@@ -324,6 +325,9 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 	}
 	s.Warnings = append(slices.Clip(s.Warnings), q.KeyWarnings()...)
 	s.Warnings = append(s.Warnings, authz.CreatorWarnings(q)...)
+	if q.Handover != nil {
+		s.Warnings = append(s.Warnings, q.Handover.Warnings...)
+	}
 	if text := sr.catalogue.PlannerWarning(q); text != "" && !slices.Contains(s.Warnings, text) {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}
@@ -450,11 +454,24 @@ func (sr *Reader) addVersions(s *Status, q *catalogue.Query, withAges bool) erro
 		replacing = q.WithVersion(q.Version, catalogue.Building)
 	}
 	if replacing == nil {
+		s.Rebuild = refusalStatus(q)
 		return nil
 	}
 	next, err := sr.StatusOf(replacing, withAges)
 	s.Rebuild = &next
 	return err
+}
+
+// refusalStatus returns Status.Rebuild for a replacement of q that has been refused, or nil if there is none.
+func refusalStatus(q *catalogue.Query) *Status {
+	err := q.RefusalError()
+	if err == nil {
+		return nil
+	}
+	return &Status{
+		Name: q.Name, State: runner.StateFailed, Error: err.Error(), Spec: spec.Masked(q.Refusal.Spec),
+		Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs,
+	}
 }
 
 // sinkStatus returns the status of the sinks that have started or have an error. The map errors holds the sinks' error

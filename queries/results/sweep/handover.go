@@ -15,17 +15,24 @@ import (
 // OfHandover says what is lost or repeated if next, whose plan is p, takes over from the current version of q. Records
 // that no longer exist count only if a view, the state or another query needs them. The token of the caller may
 // not cover the queries that read q, so their topics are not named.
+//
+// Once next has begun at the first record that q has read of a topic, later deletions there do not count: its job
+// either reads each record, or fails.
 func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses LossList) {
 	saved, _, err := checkpoint.Load(l.Docs, q.Shard, q.ID)
 	if err != nil {
-		return LossList{{Text: unknownLoss(err)}}
+		return LossList{Uncertain(err)}
+	}
+	own, _, err := checkpoint.Load(l.Docs, q.Shard, next.ID)
+	if err != nil {
+		return LossList{Uncertain(err)}
 	}
 	readers, err := l.Catalogue.Dependents(q.Name)
 	if err != nil {
-		return LossList{{Text: unknownLoss(err)}}
+		return LossList{Uncertain(err)}
 	}
 	keepsHistory := next.Parsed.Rows.HasView() || len(readers) > 0
-	for _, source := range p.Sources {
+	for number, source := range p.Sources {
 		if !slices.Contains(next.Handover.OwnStart, source.Topic) {
 			source.Start = spec.Start{}
 		}
@@ -33,17 +40,32 @@ func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses LossL
 			if read.Topic != source.Topic || i >= len(saved.Sources) {
 				continue
 			}
-			loss := l.unreadOf(source.Topic, &saved, saved.Sources[i])
-			if loss == "" && (keepsHistory || l.stateNeeds(p, next.Handover, &source, &saved)) {
+			loss := Loss{Text: l.unreadOf(source.Topic, &saved, saved.Sources[i])}
+			hasAll := number < len(own.Sources) && l.beginsInTime(source.Topic, own.Sources[number], saved.Sources[i])
+			if loss.Text == "" && !hasAll && (keepsHistory || l.stateNeeds(p, next.Handover, &source, &saved)) {
 				loss = l.lostOf(&source, saved.Sources[i])
 			}
-			if loss == "" && source.Table && next.Handover.Halt && !next.Handover.NewTables {
-				loss = l.overwrittenOf(source.Topic, saved.Sources[i])
+			if loss.Text == "" && source.Table && next.Handover.Halt && !next.Handover.NewTables {
+				loss.Text = l.overwrittenOf(source.Topic, saved.Sources[i])
 			}
-			losses = losses.with(Loss{Text: loss})
+			losses = losses.with(loss)
 		}
 	}
 	return append(losses, l.ofReaders(q, next.Handover)...)
+}
+
+// beginsInTime reports whether a version with the progress own has begun early enough to get all records of a topic
+// that another one has read.
+func (l Losses) beginsInTime(topic string, own, other checkpoint.SourceProgress) bool {
+	for number, read := range other.Partitions {
+		if at, err := l.Topics.Partition(topic, int32(number)); err != nil || at.Compacted {
+			return false
+		}
+		if read.Offset > read.From && number < len(own.Partitions) && own.Partitions[number].From > read.From {
+			return false
+		}
+	}
+	return own.TopicID == other.TopicID
 }
 
 // Repeats reports whether a sink would get rows a second time if next replaced q without a handover. That includes

@@ -71,7 +71,7 @@ func (list LossList) Warnings(query string) (warnings spec.Warnings) {
 // may not cover these, so their topics are not named.
 func (l Losses) WithReaders(q, next *catalogue.Query) LossList {
 	records, repeats := l.of(q, next, "", nil)
-	return append(LossList{}.with(Loss{Text: records}).with(Repetition(repeats)), l.ofReaders(q, nil)...)
+	return append(LossList{}.with(records).with(Repetition(repeats)), l.ofReaders(q, nil)...)
 }
 
 // ofReaders is the part of WithReaders that concerns the queries that read q. h is the handover of q, or nil.
@@ -81,8 +81,8 @@ func (l Losses) ofReaders(q *catalogue.Query, h *catalogue.Handover) (losses Los
 	for _, r := range readers {
 		records, repeats := l.of(r, r, "", rerun)
 		depends := fmt.Sprintf("query %q depends on it, and ", r.Name)
-		if records != "" {
-			losses = append(losses, Loss{Text: depends + "cannot read all of its records again"})
+		if records.Text != "" {
+			losses = append(losses, Loss{Text: depends + "cannot read all of its records again", Err: records.Err})
 		}
 		if repeats != "" && !h.Includes(r.Name) {
 			losses = append(losses, Repetition(depends+repeats))
@@ -123,30 +123,30 @@ func (l Losses) sweptKeys(q, next *catalogue.Query) (warnings spec.Warnings) {
 // erased do not count, because the caller deletes them on purpose. What it cannot read counts as a loss.
 func (l Losses) Of(q, next *catalogue.Query, erased string) string {
 	records, repeats := l.of(q, next, erased, nil)
-	if records != "" && repeats != "" {
-		return records + ", and " + repeats
+	if records.Text != "" && repeats != "" {
+		return records.Text + ", and " + repeats
 	}
-	return cmp.Or(records, repeats)
+	return cmp.Or(records.Text, repeats)
 }
 
 // MissingRecords says why a new run of q could not read all records that q has read, or returns "".
 func (l Losses) MissingRecords(q *catalogue.Query) string {
 	records, _ := l.of(q, q, "", nil)
-	return records
+	return records.Text
 }
 
 // of returns the two kinds of losses of Of. The queries in rerun write their results again, so those are complete.
-func (l Losses) of(q, next *catalogue.Query, erased string, rerun []string) (records, repeats string) {
+func (l Losses) of(q, next *catalogue.Query, erased string, rerun []string) (records Loss, repeats string) {
 	if q.Unreadable != nil || next.Unreadable != nil {
-		return "", ""
+		return records, ""
 	}
 	saved, _, err := checkpoint.Load(l.Docs, q.Shard, q.ID)
 	if err != nil {
-		return unknownLoss(err), ""
+		return Uncertain(err), ""
 	}
 	isKept := func(s *spec.Source) bool { return s.Topic != erased && !slices.Contains(q.Truncated, s.Topic) }
 	if !slices.ContainsFunc(q.Parsed.Topics(), isKept) {
-		return "", ""
+		return records, ""
 	}
 	for _, source := range plan.SourcesOf(next.Parsed) {
 		if source.Writer != nil && slices.Contains(rerun, source.Writer.Name) {
@@ -178,32 +178,28 @@ func (l Losses) continuesRows(q *catalogue.Query) bool {
 	return q.Handover != nil && (q.Before[output.Results] > 0 || slices.ContainsFunc(q.Earlier, hasRows))
 }
 
-// lostOf says why a source cannot read the records again that a version has read, or returns "".
-func (l Losses) lostOf(source *plan.Source, read checkpoint.SourceProgress) string {
+// lostOf says why a source cannot read the records again that a version has read, or returns the zero Loss.
+func (l Losses) lostOf(source *plan.Source, read checkpoint.SourceProgress) Loss {
 	topic, exists := l.Topics.Topic(source.Topic)
 	if !exists || topic.Owned && source.Table { // a source keeps all rows of its table
-		return ""
+		return Loss{}
 	}
 	for p, progress := range read.Partitions {
 		switch at, err := l.Topics.Partition(topic.Name, int32(p)); {
 		case progress.Offset == progress.From:
 		case topic.ID != read.TopicID:
-			return recreated(topic.Name)
+			return Loss{Text: recreated(topic.Name)}
 		case source.Start.Kind == spec.StartLatest:
-			return `with "start": "latest" it would not read the earlier records again`
+			return Loss{Text: `with "start": "latest" it would not read the earlier records again`}
 		case err != nil:
-			return unknownLoss(err)
+			return Uncertain(err)
 		default:
 			if g := l.gapsIn(source, at, progress.From); g != (gaps{}) {
-				return cmp.Or(g.deleted, g.compacted)
+				return Loss{Text: cmp.Or(g.deleted, g.compacted)}
 			}
 		}
 	}
-	return ""
-}
-
-func unknownLoss(err error) string {
-	return fmt.Sprintf("it is not known whether its records still exist (%v)", err)
+	return Loss{}
 }
 
 func recreated(topic string) string {

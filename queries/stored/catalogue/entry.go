@@ -119,6 +119,8 @@ type Version struct {
 	Sweep SweepState `json:"sweep,omitempty"`
 	// Handover is set if the version takes over from the one before it, without repeating its rows.
 	Handover *Handover `json:"handover,omitempty"`
+	// Refusal is set in the current version if the last attempt to replace it has been refused.
+	Refusal *Refusal `json:"refusal,omitempty"`
 }
 
 // Semantics returns what the plan of the version keeps from its creation.
@@ -141,7 +143,7 @@ func (v *Version) ForgetEdits() {
 	v.StateNumbers, v.Columns, v.FirstDelays, v.Rewrites = nil, nil, nil, 0
 	v.Edited, v.FlushBefore = false, 0
 	v.LaterFormats, v.EarlierSchemas, v.EditedKeys, v.SinkStarts = nil, nil, false, nil
-	v.Reshaped, v.Rekeyed = false, nil
+	v.Reshaped, v.Rekeyed, v.Refusal = false, nil, nil
 }
 
 // Crashes is the part of a query's entry that counts the crashes since the query last caught up.

@@ -27,10 +27,13 @@ type Handover struct {
 	Halt bool `json:"halt,omitempty"`
 	// HaltReaders means that the readers which get handovers have to halt too. It implies Halt.
 	HaltReaders bool `json:"halt_readers,omitempty"`
-	// AllowLoss lets the version take over from a predecessor that has stopped in the middle of its output.
+	// AllowLoss lets the version take over although it lacks records that the predecessor has used, or the predecessor
+	// has stopped in the middle of its output.
 	AllowLoss bool `json:"allow_loss,omitempty"`
 	// PausedAt is Entry.Resumes of a query that was paused when the handover was requested.
 	PausedAt *uint64 `json:"paused_at,omitempty"`
+	// Warnings describe the records that only one of the two versions has left out. They are set at the replacement.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Includes reports whether a dependent query gets a handover too. h may be nil.

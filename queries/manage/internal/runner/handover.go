@@ -26,6 +26,7 @@ type handover struct {
 	halted    atomic.Bool // the job has ended, and this run commits no more epochs
 
 	predecessorHalts atomic.Bool
+	skipsDeleted     atomic.Bool // the version has yet to replace its predecessor, and may lose records
 	lastPass         atomic.Pointer[engine.Pass]
 	lastCut          atomic.Pointer[moments.Cut] // see engine.Config.AtCut
 
@@ -51,6 +52,7 @@ func newHandover() *handover {
 // update applies the latest catalogue entry of the run's version, and the demand of the queries that it reads.
 func (h *handover) update(q *catalogue.Query, d demand) {
 	h.predecessorHalts.Store(q.Handover != nil && q.Handover.Halt)
+	h.skipsDeleted.Store(q.Role == catalogue.Building && q.Handover != nil && q.Handover.AllowLoss)
 	h.mustMarkHalt.Store(d == demandHalt)
 	if mustHalt(q, d) {
 		h.askToHalt()

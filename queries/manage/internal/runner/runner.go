@@ -229,7 +229,8 @@ func (u *Runner) supervise(r *Run) {
 			return u.node.Clock.Now().Sub(began) > time.Minute, err
 		},
 		Permanent: func(err error) bool {
-			return !fault.Retryable(err) && !tiered.IsUnreadable(err) && !u.shouldReclaim(err)
+			skips := fault.KindOf(err) == fault.OutOfRange && r.handover.skipsDeleted.Load()
+			return !fault.Retryable(err) && !tiered.IsUnreadable(err) && !u.shouldReclaim(err) && !skips
 		},
 		Failed: func(err error, backoff time.Duration) time.Duration {
 			// Retry without backoff: the job has already waited a grace period for the table change to be reverted.
@@ -308,7 +309,7 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 	if config.Rebuilds, err = u.rebuiltBy(r, &saved); err != nil {
 		return err
 	}
-	config.SkipDeleted = failed.Deleted && failed.Resumes < r.query.Resumes
+	config.SkipDeleted = failed.Deleted && failed.Resumes < r.query.Resumes || r.handover.skipsDeleted.Load()
 	config.Report, config.Read, config.Yields = u.reporter(r), r.read, func() bool { return !r.current.Load() }
 	// If the query was edited while it had unsaved state, first recompute that state with the old spec.
 	if saved.Deferred != nil && !bytes.Equal(saved.Deferred.Origin, config.Origin) {
