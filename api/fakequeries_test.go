@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -105,35 +106,25 @@ func (f *fakeQueries) Create(
 	return parsed.Name, nil, false, nil
 }
 
-func (f *fakeQueries) Edit(
-	_ context.Context, body []byte,
-) (name string, warnings spec.Warnings, existing bool, err error) {
+func (f *fakeQueries) Change(_ context.Context, how change.Method, body []byte) (change.Changed, error) {
+	c := change.Changed{Method: cmp.Or(how, change.ByEdit)}
+	if c.Rebuilding() {
+		body, c.Warnings = bytes.ReplaceAll(body, []byte("lookup"), nil), spec.Warnings{"by " + string(how)}
+	}
 	parsed, err := f.parse(body)
 	if err != nil {
-		return "", nil, false, err
+		return c, err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if bytes.Contains(body, []byte(`"lookup"`)) {
-		return "", nil, false, fault.New(fault.Conflict, "state_incompatible", "The state does not fit")
+		return c, fault.New(fault.Conflict, "state_incompatible", "The state does not fit")
 	}
-	f.queries[parsed.Name].spec = bytes.Clone(body)
-	return parsed.Name, nil, false, nil
+	c.Name, f.queries[parsed.Name].spec = parsed.Name, bytes.Clone(body)
+	return c, nil
 }
 
-func (f *fakeQueries) Rebuild(
-	ctx context.Context, body []byte,
-) (name string, warnings spec.Warnings, existing bool, err error) {
-	name, _, _, err = f.Edit(ctx, bytes.ReplaceAll(body, []byte("lookup"), nil))
-	return name, spec.Warnings{"rebuilt"}, false, err
-}
-
-func (f *fakeQueries) Replace(
-	ctx context.Context, body []byte,
-) (name string, warnings spec.Warnings, existing bool, err error) {
-	name, _, existing, err = f.Rebuild(ctx, body)
-	return name, spec.Warnings{"replaced"}, existing, err
-}
+func (f *fakeQueries) AwaitReplacement(context.Context, string) (bool, error) { return true, nil }
 
 func (f *fakeQueries) Assess(_ context.Context, _ change.Method, body []byte) (change.Assessment, spec.Warnings, error) {
 	_, err := f.parse(body)

@@ -3,14 +3,14 @@ package client
 import (
 	"context"
 	"net/http"
-	"net/url"
 )
 
 // Method is the way in which a query gets a new spec.
 type Method string
 
-// The methods, which correspond to Queries.Edit, Queries.Replace and Queries.Rebuild.
+// The methods, which correspond to Queries.Change, Queries.Edit, Queries.Replace and Queries.Rebuild.
 const (
+	Cheapest  Method = ""
 	ByEdit    Method = "keep"
 	ByReplace Method = "replace"
 	ByRebuild Method = "rebuild"
@@ -18,13 +18,13 @@ const (
 
 // Assessment says what a new spec would keep, lose and repeat.
 type Assessment struct {
-	// Changes says for each changed field whether an edit could keep the state, whichever Method is assessed.
-	Changes      []SpecChange     `json:"changes"`
-	Loses        []string         `json:"loses"`
-	Repeats      []string         `json:"repeats"`
-	RebuildLoses []string         `json:"rebuild_loses"` // Loses for ByRebuild
-	Dependents   []DependentQuery `json:"dependents"`
-	Refusal      *Refusal         `json:"refusal,omitempty"` // nil if the change would be made
+	Method     string           `json:"method"` // none, edit, replace or rebuild; the other fields describe it
+	Changes    []SpecChange     `json:"changes"`
+	Loses      []string         `json:"loses"`
+	Repeats    []string         `json:"repeats"`
+	Unchecked  string           `json:"unchecked,omitempty"` // a loss that only the change itself can find
+	Dependents []DependentQuery `json:"dependents"`
+	Refusal    *Refusal         `json:"refusal,omitempty"` // nil if the change would be made
 }
 
 // SpecChange is what the change of one field of a spec means for a running query.
@@ -56,10 +56,8 @@ type Assessed struct {
 // DryRun says what a new spec would do to a query, and changes nothing. A spec that is valid but would be refused is no
 // error; see Assessment.Refusal. AllowingLoss applies as it does to the change itself.
 func (q Queries) DryRun(ctx context.Context, name string, how Method, spec []byte) (Assessed, error) {
-	query := q.withNode(url.Values{"state": {string(how)}, "dry_run": {"1"}})
-	if q.allowLoss {
-		query.Set("allow_loss", "1")
-	}
+	query := q.parameters(how)
+	query.Set("dry_run", "1")
 	return call[Assessed](ctx, q.client, Request{
 		Method: http.MethodPut, Path: Path("queries", name), Query: query, Body: spec, Repeatable: true,
 	})

@@ -26,8 +26,7 @@ func (q Queries) On(node string) Queries {
 	return q
 }
 
-// AllowingLoss returns queries whose Rebuild starts even if the spec is unchanged and rows may be lost or repeated.
-// Their Replace and Delete accept losses too.
+// AllowingLoss returns queries whose changes, restarts and deletions are made even if they lose or repeat rows.
 func (q Queries) AllowingLoss() Queries {
 	q.allowLoss = true
 	return q
@@ -46,7 +45,9 @@ type Accepted struct {
 	Answer
 	Name     string   `json:"name"`
 	Warnings []string `json:"warnings"`
-	// Rebuilding says whether Rebuild has started or continued a rebuild. It is nil for other calls.
+	// Method is none, edit, replace or rebuild after a change of an existing query.
+	Method string `json:"method,omitempty"`
+	// Rebuilding says whether a replacement or a rebuild is still in progress. It is nil after an edit.
 	Rebuilding *bool `json:"rebuilding,omitempty"`
 }
 
@@ -61,32 +62,43 @@ func (q Queries) Validate(ctx context.Context, spec []byte) (done Accepted, err 
 	return q.send(ctx, http.MethodPost, "/queries/validate", nil, spec)
 }
 
+// Change gives a query a spec, so that it has the rows of a fresh run, or creates it. It edits the query if that is
+// exact, and otherwise replaces it. A replacement can still be refused while Accepted.Rebuilding is true.
+func (q Queries) Change(ctx context.Context, name string, spec []byte) (done Accepted, err error) {
+	return q.put(ctx, Cheapest, name, spec)
+}
+
 // Edit replaces the spec of a query and keeps its state. If the state does not fit the new spec, the error has the code
 // state_incompatible.
 func (q Queries) Edit(ctx context.Context, name string, spec []byte) (done Accepted, err error) {
-	return q.send(ctx, http.MethodPut, Path("queries", name), url.Values{"state": {"keep"}}, spec)
+	return q.put(ctx, ByEdit, name, spec)
 }
 
 // Rebuild replaces the spec of a query after the results of the new spec have been computed from the start. Until then
 // Query.Rebuild has the progress. The spec may be unchanged, but see AllowingLoss. During a rebuild with another spec,
 // the spec that the query runs with cancels that rebuild.
 func (q Queries) Rebuild(ctx context.Context, name string, spec []byte) (done Accepted, err error) {
-	return q.recompute(ctx, "rebuild", name, spec)
+	return q.put(ctx, ByRebuild, name, spec)
 }
 
 // Replace is like Rebuild, but the new spec takes over where the old one ends, so that the results and the sinks
 // without a key get no row twice. If rows would be lost, the error has the code rows_lost, see AllowingLoss. An
 // unchanged spec starts nothing.
 func (q Queries) Replace(ctx context.Context, name string, spec []byte) (done Accepted, err error) {
-	return q.recompute(ctx, "replace", name, spec)
+	return q.put(ctx, ByReplace, name, spec)
 }
 
-func (q Queries) recompute(ctx context.Context, state, name string, spec []byte) (Accepted, error) {
-	query := q.withNode(url.Values{"state": {state}})
-	if q.allowLoss {
-		query.Set("allow_loss", "1")
+func (q Queries) put(ctx context.Context, how Method, name string, spec []byte) (Accepted, error) {
+	return q.send(ctx, http.MethodPut, Path("queries", name), q.parameters(how), spec)
+}
+
+// parameters returns the parameters of a change.
+func (q Queries) parameters(how Method) url.Values {
+	query := q.withNode(setFlags(map[string]bool{"allow_loss": q.allowLoss}))
+	if how != Cheapest {
+		query.Set("state", string(how))
 	}
-	return q.send(ctx, http.MethodPut, Path("queries", name), query, spec)
+	return query
 }
 
 func (q Queries) send(ctx context.Context, method, path string, query url.Values, spec []byte) (Accepted, error) {
@@ -285,11 +297,11 @@ func (q Queries) Resume(ctx context.Context, name string) (Answer, error) {
 	return q.act(ctx, name, "resume")
 }
 
-// Restart restarts a query from the beginning, with empty state and results. The response has the member
-// "warnings" if a sink is going to delete keys that cannot be computed again.
+// Restart restarts a query from the beginning, with empty state and results. It fails with "rows_lost" if
+// records are gone, or if a sink would get rows twice; see AllowingLoss.
 func (q Queries) Restart(ctx context.Context, name string) (Answer, error) {
 	return call[Answer](ctx, q.client, Request{
-		Method: http.MethodPost, Path: Path("queries", name, "restart"), Query: q.withNode(url.Values{}),
+		Method: http.MethodPost, Path: Path("queries", name, "restart"), Query: q.parameters(Cheapest),
 	})
 }
 

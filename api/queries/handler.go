@@ -7,12 +7,10 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
 	"leat/api/fanout"
-	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/internal/fault"
@@ -49,10 +47,10 @@ type Created struct {
 	OK       transport.OK  `json:"ok"`
 	Name     string        `json:"name"`
 	Warnings spec.Warnings `json:"warnings"`
-	// Rebuilding is only set in the answer to state=rebuild and state=replace. It says whether a rebuild has started or
-	// continues.
+	// Rebuilding says whether a replacement or a rebuild is still in progress. It is absent unless one has been
+	// requested or chosen.
 	Rebuilding *bool `json:"rebuilding,omitempty"`
-	// Assessment is only set in the answer to a dry run.
+	// Assessment has only Method, unless it answers a dry run.
 	change.Assessment
 }
 
@@ -62,57 +60,7 @@ func (h *Handler) Create(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	return h.createSpec(req, "create", written, plain, h.queries.Changes.Create)
-}
-
-// Put answers PUT /queries/{name} like POST /queries with a spec of that name. With the parameter state, it replaces
-// the spec of an existing query.
-func (h *Handler) Put(req *transport.Request) error {
-	name, err := queryName(req)
-	if err != nil {
-		return err
-	}
-	written, plain, err := h.readSpec(req)
-	if err != nil {
-		return err
-	}
-	// A spec that cannot be parsed or has no name is refused below, with a list of all its problems.
-	if named := nameIn(plain); named != "" && named != name {
-		return fault.New(fault.Invalid, "invalid_query",
-			"The spec has the name %q, but the URL has %q: use the same name in both", httperror.Clip(named), name).
-			With("pointer", "/name")
-	}
-	state, err := req.Params.Choice("state", "", "keep", "rebuild", "replace")
-	if err != nil {
-		return err
-	}
-	dryRun, err := req.Params.Flag("dry_run")
-	if err != nil {
-		return err
-	}
-	if dryRun {
-		return h.assess(req, change.Method(state), written)
-	}
-	if state != "" {
-		action, change := "edit", h.queries.Changes.Edit
-		switch state {
-		case "rebuild":
-			action, change = "rebuild", h.queries.Changes.Rebuild
-		case "replace":
-			action, change = "rebuild", h.queries.Changes.Replace
-		}
-		switch _, err = h.query(req); {
-		case err == nil && state == "keep" && nodeParam(req) != "":
-			return fault.New(fault.Invalid, "invalid_parameter",
-				`Parameter "node" cannot be combined with state=keep; use state=rebuild to move `+
-					"the query").With("parameter", "node")
-		case err == nil:
-			return h.createSpec(req, action, written, plain, h.editing(change))
-		case !isUnknown(err):
-			return err
-		}
-	}
-	return h.createSpec(req, "create", written, plain, h.queries.Changes.Create)
+	return h.create(req, Created{}, written, plain)
 }
 
 // nameIn returns the name in a spec without comments, or "" if it has none.
@@ -135,42 +83,36 @@ func onNode(ctx context.Context, req *transport.Request) context.Context {
 	return change.OnNode(ctx, nodeParam(req))
 }
 
-// accept is a function that takes a spec, such as Queries.Create.
-type accept func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
-
-// editing adapts Edit, Rebuild or Replace to the results of Create: existing is always true.
-func (h *Handler) editing(edit accept) accept {
-	return func(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error) {
-		if name, warnings, _, err = edit(ctx, body); err == nil {
-			warnings = append(warnings, h.queries.Changes.BrokenViews(ctx, name)...)
-		}
-		return name, warnings, true, err
-	}
-}
-
-// createSpec answers a spec, which it has as it was written and without comments. action is for the audit log.
-func (h *Handler) createSpec(req *transport.Request, action string, written, plain []byte, create accept) error {
-	var a Created
+// create answers a request for a new query with the rest of a. It has the spec as it was written and without comments.
+func (h *Handler) create(req *transport.Request, a Created, written, plain []byte) error {
 	var existing bool
-	err := h.retryUnknown(req, func() (err error) {
-		ctx := withSamples(withLimits(req.Deadline(), req), req)
-		defer sample.Release(ctx)
-		a.Name, a.Warnings, existing, err = create(onNode(ctx, req), written)
+	err := h.withSpec(req, func(ctx context.Context) (err error) {
+		a.Name, a.Warnings, existing, err = h.queries.Changes.Create(ctx, written)
 		return err
 	})
-	if action != "create" || !existing {
-		auditQuery(req, action, cmp.Or(a.Name, nameIn(plain)), err)
+	if !existing {
+		auditQuery(req, "create", cmp.Or(a.Name, nameIn(plain)), err)
 	}
-	if err != nil {
+	switch {
+	case err != nil:
 		return h.hideForeign(req, h.audience(req).Error(err), plain)
+	case existing:
+		return h.sendAccepted(req, http.StatusOK, a)
 	}
-	status := http.StatusCreated
-	if existing {
-		status = http.StatusOK
-	}
-	if state, _ := req.Params.Get("state"); state != "" && state != "keep" && req.Method() == http.MethodPut {
-		a.Rebuilding = new(existing && !slices.ContainsFunc(a.Warnings, change.SaysNotRebuilt))
-	}
+	return h.sendAccepted(req, http.StatusCreated, a)
+}
+
+// withSpec calls do with a context for compiling and storing a spec.
+func (h *Handler) withSpec(req *transport.Request, do func(context.Context) error) error {
+	return h.retryUnknown(req, func() error {
+		ctx := withSamples(withLimits(req.Deadline(), req), req)
+		defer sample.Release(ctx)
+		return do(onNode(ctx, req))
+	})
+}
+
+// sendAccepted answers a spec that has been stored.
+func (h *Handler) sendAccepted(req *transport.Request, status int, a Created) error {
 	req.SetHeader("Location", "/queries/"+a.Name)
 	a.Warnings = append(a.Warnings, h.queries.Changes.AwaitBegin(req.Deadline(), a.Name)...)
 	a.Warnings = transport.NotNil(h.audience(req).Texts(a.Warnings))

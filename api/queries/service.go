@@ -50,16 +50,11 @@ type Changes interface {
 	// Create creates a query from the JSON text of a spec, which may have comments. It does not keep body. existing is
 	// true if the same spec already existed.
 	Create(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
-	// Edit replaces the spec of a query and keeps its state and results. The query continues without a restart if only
-	// comments or white space differ. The error is Conflict "state_incompatible" if the state does not fit the new spec,
-	// NotFound "unknown_query" if there is no such query.
-	Edit(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
-	// Rebuild replaces the spec of a query after the results of the new spec have been computed from the start;
-	// NotFound "unknown_query" if there is none.
-	Rebuild(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
-	// Replace is like Rebuild, but the new spec takes over where the old one ends, and repeats no rows.
-	Replace(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
-	// Assess is the dry run of Edit, Replace or Rebuild.
+	// Change gives an existing query a spec; NotFound "unknown_query" if there is none.
+	Change(ctx context.Context, how change.Method, body []byte) (change.Changed, error)
+	// AwaitReplacement waits until a replacement has taken over or is refused, or until ctx ends.
+	AwaitReplacement(ctx context.Context, name string) (rebuilding bool, err error)
+	// Assess is the dry run of Change.
 	Assess(ctx context.Context, how change.Method, body []byte) (change.Assessment, spec.Warnings, error)
 	// BrokenViews returns a warning for each view of SQL that an edit or the deletion of a query has broken.
 	BrokenViews(ctx context.Context, query string) spec.Warnings
@@ -73,8 +68,8 @@ type Changes interface {
 	CheckTopicGrowth(ctx context.Context, topic string) error
 	CheckTopicDeletion(ctx context.Context, topics ...string) error
 	CheckSchemaDeletion(ctx context.Context, subject string, ids []int) error
-	// Pause and Resume do nothing if the query is already paused or running. Restart always starts the query from the
-	// beginning, with empty results.
+	// Pause and Resume do nothing if the query is already paused or running. Restart starts the query from the
+	// beginning, with empty results, unless loss.Check refuses that.
 	Pause(ctx context.Context, name string) error
 	Resume(ctx context.Context, name string) error
 	Restart(ctx context.Context, name string) error

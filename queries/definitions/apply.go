@@ -11,6 +11,7 @@ import (
 
 	"leat/codecs/registry"
 	"leat/internal/fault"
+	"leat/queries/manage/change"
 	"leat/queries/spec/sqltable"
 	"leat/queries/stored/authz"
 )
@@ -184,7 +185,7 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 	for len(steps) > 0 {
 		s := steps[0]
 		result, failure := r.applyOnCluster(ctx, patience, cluster, s)
-		r.audit(s, result.Rebuilt, failure)
+		r.audit(s, result, failure)
 		if failure == nil {
 			steps, pending = steps[1:], append(pending, result.Awaited...)
 			if at, changes := r.changed[s.identity()]; changes {
@@ -224,7 +225,7 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 }
 
 // audit reports a step that has run on the cluster, and the queries that are rebuilt because of it.
-func (r *run) audit(s *step, rebuilt []string, err error) {
+func (r *run) audit(s *step, result change.Redefined, err error) {
 	if r.Audit == nil {
 		return
 	}
@@ -236,13 +237,15 @@ func (r *run) audit(s *step, rebuilt []string, err error) {
 		c.Action, c.FormerName = "rename", n.from.Name
 	} else if s.file == nil {
 		c.Action = string(Drop)
+	} else if c.Action == string(Rebuild) {
+		c.Action = result.Method.Action()
 	}
 	if c.Action != "" { // otherwise the step only waits for an earlier change
 		r.Audit(c)
 	}
-	for _, name := range rebuilt {
+	for _, name := range result.Rebuilt {
 		if name != s.name || c.Action == "" {
-			r.Audit(authz.Change{Action: string(Rebuild), Kind: string(Query), Name: name, Err: err})
+			r.Audit(authz.Change{Action: string(result.MethodOf(name)), Kind: string(Query), Name: name, Err: err})
 		}
 	}
 }

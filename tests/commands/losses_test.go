@@ -136,7 +136,7 @@ func TestNothingIsLostUnasked(t *testing.T) {
 func TestLossScenesAreComplete(t *testing.T) {
 	t.Parallel()
 	n := newLossNode(t)
-	ways := slices.Concat(harmless, changesOfQueries)
+	ways := slices.Clone(harmless)
 	for _, s := range lossScenes {
 		ways = append(ways, s.ways...)
 	}

@@ -1,6 +1,10 @@
 package commands
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // shellFunctions are available in the setup and the check of a lossScene.
 const shellFunctions = `
@@ -21,6 +25,10 @@ const (
 		`eventually leat sql 'SELECT a FROM s.in'; `
 	withSchema = `echo '{"type":"record","name":"R","fields":[{"name":"a","type":"int"}]}' >r.avsc; ` +
 		`leat topic create in --partitions 1; leat schema register in-value -f r.avsc; `
+	countedTotal = `{"name":"q","source":{"topic":"in"},"aggregate":{"s":"sum(a)","n":"count()"},"emit":"changes",` +
+		`"max_disk_bytes":"1GiB"}`
+	withTotal = withTopic + `echo '` + countedTotal + `' >q.json; mkdir -p q/queries; cp q.json q/queries; ` +
+		`sed 's/,"n":"count()"//' q.json | leat query create -f -; rows 'TABLE q'; `
 
 	topicRows, bothRecords = `rows 'SELECT a FROM topic.in ORDER BY a'`, `^1 2 \n$`
 	tableRows, bothRows    = `rows 'SELECT v FROM t ORDER BY id'`, `^a b \n$`
@@ -30,6 +38,7 @@ var (
 	deleteTopic = []string{"DELETE /broker/topics/in", "leat topic delete in", "KAFKA DeleteTopics"}
 	deleteQuery = []string{"DELETE /queries/q", "leat query delete q"}
 	dropQuery   = append([]string{"SQL DROP MATERIALIZED VIEW q", "leat apply empty --prune"}, deleteQuery...)
+	sendAgain   = []string{"POST /queries/q/restart", "leat query restart q", "leat query edit q -f q.json --rebuild"}
 	purgeSchema = []string{"DELETE /subjects/in-value?permanent=true", "DELETE /subjects/in-value/versions/1?permanent=true",
 		"leat schema delete in-value --permanent"}
 	deleteSource = []string{"DELETE /sources/s", `PUT /sources/s {"kafka":"self","topics":["more"]}`,
@@ -82,6 +91,17 @@ var lossScenes = []lossScene{
 	{name: "query with a reader", setup: withCopy + `query '{"name":"r","source":{"query":"q"}}'`, final: true,
 		ways: append([]string{"SQL DROP MATERIALIZED VIEW q"}, deleteQuery...), refusal: `"r"`,
 		check: `rows 'TABLE r'`, want: bothRecords},
+	{name: "total of deleted records", refusal: "have expired or been deleted", check: `rows 'SELECT s FROM q'`, want: `^3 \n$`,
+		setup: withTotal + "leat topic delete-before in --partition 0 --offset 1", ways: append([]string{
+			"PUT /queries/q " + countedTotal, "PUT /queries/q?state=replace " + countedTotal, "leat query edit q -f q.json",
+			"SQL CREATE OR REPLACE MATERIALIZED VIEW q AS SELECT sum(a) AS s, count(*) AS n FROM \"in\"", "leat apply q"},
+			sendAgain...)},
+	{name: "total whose new spec fails", refusal: "offset 1", check: `rows 'SELECT s FROM q'`, want: `^3 \n$`,
+		setup: withTotal + `sed -i 's|count()|sum(1 / (a - 2))|' q.json q/queries/q.json`, ways: []string{
+			"leat query edit q -f q.json", "leat apply q",
+			"SQL CREATE OR REPLACE MATERIALIZED VIEW q AS SELECT sum(a) AS s, sum(1 / (a - 2)) AS n FROM \"in\""}},
+	{name: "total with a sink", refusal: "a second time", check: `rows 'SELECT s FROM q'`, want: `^3 \n$`, ways: sendAgain,
+		setup: strings.ReplaceAll(withTotal, `"emit"`, `"sink":{"topic":"out"},"emit"`)},
 
 	{name: "hidden schema", setup: withSchema + `leat produce in '{"a":1}' --subject in-value`,
 		ways:  []string{"DELETE /subjects/in-value", "DELETE /subjects/in-value/versions/1", "leat schema delete in-value"},
@@ -158,9 +178,6 @@ func kafkaRequests() map[string]kmsg.Request {
 			{Topic: "in", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}}},
 	}
 }
-
-// changesOfQueries have their own rules about lost rows, and their own tests in tests/queries and tests/oracle.
-var changesOfQueries = []string{"PUT /queries/q", "POST /queries/q/restart", "leat query edit", "leat query restart"}
 
 // harmless has the routes, commands and statements that delete and overwrite no stored data.
 var harmless = []string{

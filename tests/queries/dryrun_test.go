@@ -21,7 +21,7 @@ func describeDryRun(a change.Assessment) string {
 	for _, c := range a.Changes {
 		parts = append(parts, fmt.Sprint(c.At, " ", c.State))
 	}
-	for label, texts := range map[string][]string{"loses": a.Loses, "repeats": a.Repeats, "rebuild": a.RebuildLoses} {
+	for label, texts := range map[string][]string{"loses": a.Loses, "repeats": a.Repeats} {
 		for _, text := range texts {
 			parts = append(parts, label+": "+text)
 		}
@@ -56,24 +56,28 @@ func TestDryRun(t *testing.T) {
 	for name, c := range map[string]dryRunCase{
 		"unchanged": {from: plain, to: plain, how: change.ByReplace},
 		"aggregate": {from: plain, to: summed, how: change.ByEdit, trimmed: true,
-			want: "/aggregate/s kept; rebuild: " + expired},
+			want: "/aggregate/s kept"},
 		"key": {from: plain, to: grouped, how: change.ByEdit, want: "/group_by needs_rebuild", refuse: "state_incompatible"},
 		"key of expired records": {from: plain, to: grouped, how: change.ByReplace, trimmed: true, refuse: "rows_lost",
-			want: "/group_by needs_rebuild; loses: " + expired + "; rebuild: " + expired},
-		"rebuilt alert": {from: alert + `"t > 0"`, to: alert + `"t > 1"`, how: change.ByRebuild,
-			want: "/filter kept; " + again + "; repeats: its sink appends rows, and would get all of them a second time"},
-		"replaced alert": {from: alert + `"t > 0"`, to: alert + `"t > 1"`, how: change.ByReplace, want: "/filter kept"},
+			want: "/group_by needs_rebuild; loses: " + expired},
+		"rebuilt alert": {from: alert + `"t > 0"`, to: alert + `"t > 1"`, how: change.ByRebuild, refuse: "rows_lost",
+			want: "/filter needs_rebuild; " + again + "; repeats: its sink appends rows, and would get all of them a second time"},
+		"replaced alert": {from: alert + `"t > 0"`, to: alert + `"t > 1"`, how: change.ByReplace, want: "/filter needs_rebuild"},
 		"edit with a reader": {from: plain, to: summed, how: change.ByEdit, reader: counts,
 			want: "/aggregate/s kept; query reader kept"},
 		"rebuild with a reader": {from: plain, to: summed, how: change.ByRebuild, reader: counts,
-			want: "/aggregate/s kept; query reader needs_rebuild; " + again},
+			want: "/aggregate/s needs_rebuild; query reader needs_rebuild; " + again},
+		"chosen edit":        {from: alert + `"t > 0"`, to: alert + `"t > 1"`, want: "/filter kept"},
+		"chosen replacement": {from: plain, to: summed, reader: counts, want: "/aggregate/s needs_rebuild; query reader needs_rebuild"},
+		"chosen refusal": {from: plain, to: summed, trimmed: true, refuse: "rows_lost",
+			want: "/aggregate/s needs_rebuild; loses: " + expired},
 	} {
 		c.start(t, name)
 	}
 }
 
 // TestSeams: if the two specs write their rows at different times, a replacement says so. A sink without a key misses or
-// repeats a row only with consent. Windows of another size are other rows, and need none.
+// repeats a row only with consent.
 func TestSeams(t *testing.T) {
 	t.Parallel()
 	const (
@@ -102,13 +106,18 @@ func TestSeams(t *testing.T) {
 		"shorter window": {from: windows + `{"tumbling":"1m"}`, to: windows + `{"tumbling":"10s"}`, how: change.ByReplace,
 			want: "/window/tumbling needs_rebuild; loses: " + seam +
 				"no window for the time from 1970-01-01T00:01:00Z to 1970-01-01T00:01:30Z"},
+		"windows that end together": {from: windows + `{"tumbling":"30s"}`, to: windows + `{"tumbling":"10s"}`,
+			how: change.ByReplace, want: "/window/tumbling needs_rebuild"},
+		"windows that end together before a sink": {from: windows + `{"tumbling":"30s"}` + sink,
+			to: windows + `{"tumbling":"10s"}` + sink, refuse: "rows_lost", want: "/window/tumbling needs_rebuild; " +
+				"loses: the windows change, so its results and sinks without a key may skip a period or get it twice"},
 		"longer for": {from: silence("1m"), to: silence("2m"), how: change.ByReplace,
-			want: "/pattern/for kept; repeats: " + released(past("1m"), past("2m")) + twice},
+			want: "/pattern/for needs_rebuild; repeats: " + released(past("1m"), past("2m")) + twice},
 		"shorter for": {from: silence("2m"), to: silence("1m"), how: change.ByReplace,
-			want: "/pattern/for kept; loses: " + released(past("2m"), past("1m")) + missed},
+			want: "/pattern/for needs_rebuild; loses: " + released(past("2m"), past("1m")) + missed},
 		"longer for before the sink of a reader": {from: silence("1m"), to: silence("2m"), how: change.ByReplace,
 			reader: `"source":{"query":"q"}` + sink, refuse: "rows_lost",
-			want: "/pattern/for kept; query reader needs_rebuild; repeats: " + released(past("1m"), past("2m")) + twice},
+			want: "/pattern/for needs_rebuild; query reader needs_rebuild; repeats: " + released(past("1m"), past("2m")) + twice},
 		"edited for": {from: silence("2m"), to: silence("1m"), how: change.ByEdit, want: "/pattern/for kept"},
 		"reach of an anti join": {from: joined("anti", `{"within":"1m"}`), to: joined("anti", `{"within":"2m"}`),
 			how: change.ByReplace, want: "/join/window/within needs_rebuild; repeats: " + released(past("1m"), past("2m")) + twice},
@@ -128,18 +137,15 @@ func TestSeams(t *testing.T) {
 		"changes of windows": {from: windows + `{"tumbling":"1m"}`, to: windows + `{"tumbling":"1m"},"emit":"changes"`,
 			how: change.ByReplace, want: "/emit needs_rebuild; loses: " + released(passes, "at once") + missed},
 		"event time": {from: silence("1m"), to: strings.Replace(silence("1m"), `"t"`, `"t + k"`, 1), how: change.ByReplace,
-			want: "/source/event_time needs_rebuild; repeats: the event time changes, so its results and sinks without a key " +
+			want: "/source/event_time needs_rebuild; repeats: the event time or its watermark changes, so its results and sinks without a key " +
 				"may miss the latest records or get them twice"},
 		"window of a join": {from: joined("inner", `{"tumbling":"1m"}`), to: joined("inner", `{"tumbling":"10s"}`),
 			how: change.ByReplace, want: "/join/window/tumbling needs_rebuild; loses: " + seam +
 				"no window for the time from 1970-01-01T00:01:00Z to 1970-01-01T00:01:30Z"},
 	} {
 		c.start(t, name)
-		if strings.Contains(c.want, "sinks without a key") {
-			c.from, c.to = c.from+sink, c.to+sink
-			if !strings.Contains(c.want, seam) {
-				c.refuse = "rows_lost"
-			}
+		if strings.Contains(c.want, "sinks without a key") && !strings.Contains(c.to, sink) {
+			c.from, c.to, c.refuse = c.from+sink, c.to+sink, "rows_lost"
 			c.start(t, name+" with a sink")
 		}
 	}
@@ -175,14 +181,11 @@ func (c dryRunCase) run(t *testing.T) {
 	if after, _ := b.Docs(bus.MetaShard, ""); fmt.Sprint(after) != fmt.Sprint(before) {
 		t.Error("the dry run has changed the metadata")
 	}
-	apply := m.Changes.Edit
-	switch c.how {
-	case change.ByReplace:
-		apply = m.Changes.Replace
-	case change.ByRebuild:
-		apply = m.Changes.Rebuild
+	made, err := m.Changes.Change(t.Context(), c.how, next)
+	if made.Method != a.Method {
+		t.Errorf("the dry run has the method %q, and the change %q", a.Method, made.Method)
 	}
-	_, warnings, _, err := apply(t.Context(), next)
+	warnings := made.Warnings
 	for _, loss := range slices.Concat(a.Loses, a.Repeats) {
 		if c.how == change.ByReplace && err == nil && !strings.Contains(strings.Join(warnings, "\n"), loss) {
 			t.Errorf("the replacement has the warnings %q, and lacks %q", warnings, loss)

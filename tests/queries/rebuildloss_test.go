@@ -1,19 +1,23 @@
 package queries
 
 import (
-	"slices"
+	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 
-	"leat/internal/howto"
+	"leat/internal/fault"
 	"leat/internal/loss"
 	"leat/queries/manage"
-	"leat/queries/manage/change"
 	"leat/queries/spec"
 )
 
-// TestRebuildsSayWhatTheyLose combines each kind of loss with each call that computes a query again.
+// saysNotRebuilt reports whether a warning says that a call has started no rebuild.
+func saysNotRebuilt(warning string) bool { return strings.HasPrefix(warning, "nothing is rebuilt") }
+
+// TestRebuildsSayWhatTheyLose combines each kind of loss with each call that sends all rows again. Each needs consent,
+// and then warns.
 func TestRebuildsSayWhatTheyLose(t *testing.T) {
 	t.Parallel()
 	const (
@@ -29,7 +33,7 @@ func TestRebuildsSayWhatTheyLose(t *testing.T) {
 		"sink of a reader":  {rows, `"source":{"query":"q"}` + sink, "", "a second time"},
 		"input of a reader": {total, `"sql":"SELECT count(*) FROM q, other"`, "other", `"reader"`},
 	} {
-		for _, call := range []string{"unchanged", "insisting", "changed", "restart", "replace"} {
+		for _, call := range []string{"unchanged", "changed", "restart"} {
 			t.Run(name+"/"+call, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s := newSourceScene(t, idKey, idColumn)
@@ -46,15 +50,23 @@ func TestRebuildsSayWhatTheyLose(t *testing.T) {
 						s.check(s.bus.Trim(c.trimmed, 0, 1))
 					}
 					before := s.stored("q").ID
-					warnings := s.recompute(call, named("q", c.members))
+					warnings, err := s.recompute(t.Context(), call, named("q", c.members))
 					settle()
-					diagnostics, keeps := strings.Join(warnings, "\n"), call == "unchanged" && c.loss != ""
-					if !strings.Contains(diagnostics, c.loss) || strings.Contains(diagnostics, "lose or repeat") != (c.loss != "") ||
-						slices.ContainsFunc(warnings, change.SaysNotRebuilt) != keeps || strings.Contains(diagnostics, howto.AllowLoss) != keeps {
-						t.Errorf("the warnings are %q, want the loss %q", warnings, c.loss)
+					told := fmt.Sprint(warnings, err)
+					if (fault.CodeOf(err) == loss.CodeRows) != (c.loss != "" && call != "unchanged") ||
+						!strings.Contains(told, c.loss) || strings.Contains(told, "lose or repeat") != (c.loss != "") {
+						t.Errorf("without consent: %s; want the loss %q", told, c.loss)
 					}
-					if kept := s.stored("q").ID == before; kept != keeps {
-						t.Errorf("the query has kept its results: %t, want %t", kept, keeps)
+					if kept := s.stored("q").ID == before; kept != (c.loss != "") {
+						t.Errorf("without consent, the query has kept its results: %t", kept)
+					}
+					if c.loss == "" {
+						return
+					}
+					warnings, err = s.recompute(loss.WithConsent(t.Context(), true), call, named("q", c.members))
+					settle()
+					if err != nil || !strings.Contains(strings.Join(warnings, "\n"), c.loss) || s.stored("q").ID == before {
+						t.Errorf("with consent: %q, %v; want a new version, and the loss %q", warnings, err, c.loss)
 					}
 				})
 			})
@@ -63,23 +75,13 @@ func TestRebuildsSayWhatTheyLose(t *testing.T) {
 }
 
 // recompute makes one of the calls of TestRebuildsSayWhatTheyLose. text is the current spec.
-func (s *sourceScene) recompute(call, text string) (warnings spec.Warnings) {
-	ctx, changed := s.t.Context(), strings.NewReplacer("sum(v)", "sum(v + 1)", `:"v"`, `:"v + 1"`).Replace(text)
+func (s *sourceScene) recompute(ctx context.Context, call, text string) (spec.Warnings, error) {
 	switch call {
-	case "insisting":
-		ctx = loss.WithConsent(ctx, true)
 	case "changed":
-		text = changed
+		text = strings.NewReplacer("sum(v)", "sum(v + 1)", `:"v"`, `:"v + 1"`).Replace(text)
 	case "restart":
-		warnings = s.Changes.RestartWarnings(ctx, "q")
-		s.check(s.Changes.Restart(ctx, "q"))
-		return warnings
-	case "replace":
-		result, err := s.Changes.Redefine(loss.WithConsent(ctx, true), change.Redefinition{Name: "q", Spec: []byte(changed)})
-		s.check(err)
-		return result.Warnings
+		return s.Changes.RestartWarnings(ctx, "q"), s.Changes.Restart(ctx, "q")
 	}
 	_, warnings, _, err := s.Changes.Rebuild(ctx, []byte(text))
-	s.check(err)
-	return warnings
+	return warnings, err
 }

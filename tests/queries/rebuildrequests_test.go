@@ -6,7 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries/manage/change"
 	"leat/queries/querytest"
 )
 
@@ -75,7 +74,7 @@ func TestRequestsDuringRebuild(t *testing.T) {
 			} else if after.Rebuild.ID == before.Rebuild.ID {
 				got = "continues"
 			}
-			says := slices.ContainsFunc(warnings, change.SaysNotRebuilt) || strings.Contains(strings.Join(warnings, ""), "has cancelled")
+			says := slices.ContainsFunc(warnings, saysNotRebuilt) || strings.Contains(strings.Join(warnings, ""), "has cancelled")
 			if got != c.want || says != (got == "ended") {
 				t.Errorf("%s: the rebuild is %q, want %q; warnings %q", name, got, c.want, warnings)
 			}

@@ -49,7 +49,7 @@ func TestRecomputingAfterAnEnumHasChanged(t *testing.T) {
 				time.Sleep(time.Minute)
 				stale := with(`'PAID', 'NEW'`)
 				s.wantNoReplace(stale, "rows_lost", c.loss)
-				a, warnings, err := s.Changes.Assess(t.Context(), change.ByRebuild, []byte(stale))
+				a, _, err := s.Changes.Assess(t.Context(), change.ByRebuild, []byte(stale))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -59,8 +59,7 @@ func TestRecomputingAfterAnEnumHasChanged(t *testing.T) {
 					}
 				}
 				wantLoss(a.Loses)
-				wantLoss(a.RebuildLoses)
-				wantLoss(warnings)
+				wantLoss([]string{a.Refusal.Message})
 				if format == codecs.FormatProtobuf {
 					s.replace(t.Context(), with(`'PAID', 'SETTLED'`))
 					s.wantTable("q", `{"total":3}`)

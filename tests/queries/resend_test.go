@@ -13,7 +13,6 @@ import (
 	"leat/log/bus"
 	"leat/queries/legacy"
 	"leat/queries/manage"
-	"leat/queries/manage/change"
 	"leat/queries/querytest"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
@@ -73,7 +72,7 @@ func checkResend(t *testing.T, m *managed, members, reason string) {
 		if err != nil || name != "q" || !existing || !strings.Contains(strings.Join(warnings, "\n"), reason) {
 			t.Errorf("%s: %q, %q, %t, %v", verb, name, warnings, existing, err)
 		}
-		if slices.ContainsFunc(warnings, change.SaysNotRebuilt) != (verb == "rebuild") {
+		if slices.ContainsFunc(warnings, saysNotRebuilt) != (verb == "rebuild") {
 			t.Errorf("%s: warnings %q", verb, warnings)
 		}
 		if q, _ := m.catalogue.Find("q"); q.ID != "1" || q.Rebuild != nil || (q.Text == text) != (verb != "create") {

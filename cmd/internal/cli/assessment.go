@@ -10,7 +10,10 @@ import (
 
 // AssessmentLines describes what a change of a query keeps, loses and repeats.
 func AssessmentLines(a *client.Assessment) (lines []string) {
-	words := strings.NewReplacer("needs_rebuild", "needs a rebuild")
+	words := strings.NewReplacer("needs_rebuild", "not kept")
+	if a.Method != "none" {
+		lines = append(lines, "method: "+a.Method)
+	}
 	for _, c := range a.Changes {
 		lines = append(lines, fmt.Sprintf("%s: %s: %s", words.Replace(c.State), c.At, c.Effect))
 	}
@@ -24,8 +27,8 @@ func AssessmentLines(a *client.Assessment) (lines []string) {
 	}
 	add("loses", a.Loses)
 	add("repeats", a.Repeats)
-	if len(a.Loses) == 0 {
-		add("a rebuild would lose", a.RebuildLoses)
+	if a.Unchecked != "" {
+		add("not checked", []string{a.Unchecked})
 	}
 	if a.Refusal != nil {
 		add("would be refused", []string{a.Refusal.Message})

@@ -16,39 +16,36 @@ import (
 
 // editFlags has the flags of "leat query edit".
 type editFlags struct {
-	file, node                          string
-	rebuild, replace, allowLoss, dryRun bool
+	file, node                                   string
+	fromNow, rebuild, replace, allowLoss, dryRun bool
 }
 
 func newQueryEdit(s *cli.Session) *cobra.Command {
 	var f editFlags
 	c := &cobra.Command{
 		Use:   "edit NAME [-f SPEC.json]",
-		Short: "Change the spec of a query, which keeps its state and results",
-		Long: `Change the spec of a query, and keep its state and results. Give the new spec with -f, or omit -f to
-open the current spec in your editor (VISUAL or EDITOR). A change that does not fit the existing
-state is refused.
+		Short: "Change the spec of a query",
+		Long: `Change the spec of a query. Give the new spec with -f, or omit -f to open the current spec in your
+editor (VISUAL or EDITOR).
 
---replace allows any change, and repeats no row. The new spec reads the old records, and then takes
-over where the old one ends. Views and sinks with a key are corrected; other sinks get only further
-rows. It is refused if it needs records that have expired, unless you add --allow-loss.
+Afterwards the view, sinks with a key and the queries that read this one have what a fresh run gives,
+and no row is sent twice. If necessary, the new spec reads the old records while the old spec keeps
+running, and the command waits until it has taken over. A change that would lose or repeat rows is
+refused, unless you add --allow-loss.
 
---rebuild computes the results again from the start, with a changed or an unchanged spec. It
-allows any change. The old spec keeps running until the new one has caught up. To cancel a rebuild,
-send the old spec without --rebuild.
-
-A rebuild warns if records have expired, or if a sink would get rows twice. With an unchanged spec,
-it then starts only with --allow-loss.
+--from-now keeps the state, and applies the new spec only to further records. --replace computes the
+state again, even if it could be kept. --rebuild sends all rows again, with a changed or an unchanged
+spec, and does not wait. To cancel a replacement or a rebuild, send the old spec.
 
 --dry-run changes nothing, and says what the change would keep, lose and repeat. It exits with 4 if
 the change would be refused.`,
-		Example: "  leat query edit delays_by_day\n  leat query edit delays_by_day -f delays_by_day.json --replace",
+		Example: "  leat query edit delays_by_day\n  leat query edit delays_by_day -f delays_by_day.json",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			switch {
 			case f.node != "" && !f.rebuild:
-				return cli.Usagef("--node needs --rebuild, because an edit keeps the state on its node")
-			case f.rebuild && f.replace:
-				return cli.Usagef("use either --rebuild or --replace")
+				return cli.Usagef("--node needs --rebuild, because other changes keep the query on its node")
+			case f.rebuild && f.replace, f.fromNow && (f.rebuild || f.replace):
+				return cli.Usagef("use only one of --from-now, --replace and --rebuild")
 			}
 			send := func(spec []byte, err error) error {
 				if err != nil {
@@ -68,6 +65,7 @@ the change would be refused.`,
 	}
 	c.Flags().StringVarP(&f.file, "file", "f", "", "file with the query spec, - for the standard input")
 	cli.SingleValued(c.Flags(), "file")
+	c.Flags().BoolVar(&f.fromNow, "from-now", false, "keep the state, and apply the new spec to new records only")
 	c.Flags().BoolVar(&f.rebuild, "rebuild", false, "compute the results again, from the start of the sources")
 	c.Flags().BoolVar(&f.replace, "replace", false, "compute the state again, and take over without repeating rows")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only say what the change would keep, lose and repeat")
@@ -81,20 +79,30 @@ func (f *editFlags) send(ctx context.Context, s *cli.Session, queries client.Que
 	if f.allowLoss {
 		queries = queries.AllowingLoss()
 	}
-	how, change, outcome := client.ByEdit, queries.Edit, "has the new spec"
+	how, change := client.Cheapest, queries.Change
 	switch {
+	case f.fromNow:
+		how, change = client.ByEdit, queries.Edit
 	case f.rebuild:
-		how, change, outcome = client.ByRebuild, queries.Rebuild, "is being rebuilt"
+		how, change = client.ByRebuild, queries.Rebuild
 	case f.replace:
-		how, change, outcome = client.ByReplace, queries.Replace, "is being replaced"
+		how, change = client.ByReplace, queries.Replace
 	}
 	if f.dryRun {
 		a, err := queries.DryRun(ctx, name, how, spec)
 		return printAssessed(s, &a, err)
 	}
 	done, err := change(ctx, name, spec)
-	return printEdit(s, name, outcome, &done, err)
+	if err == nil && done.Method == "replace" && isRebuilding(&done) {
+		err = awaitReplacement(ctx, queries, &done)
+	}
+	if err != nil {
+		return err
+	}
+	return printEdit(s, name, &done)
 }
+
+func isRebuilding(a *client.Accepted) bool { return a.Rebuilding != nil && *a.Rebuilding }
 
 func printAssessed(s *cli.Session, a *client.Assessed, err error) error {
 	err = s.PrintResponse(a.JSON(), err, func(w io.Writer) error {
@@ -111,12 +119,22 @@ func printAssessed(s *cli.Session, a *client.Assessed, err error) error {
 	return err
 }
 
-// printEdit prints the answer to a new spec. outcome says what has happened to the query, unless the answer differs.
-func printEdit(s *cli.Session, name, outcome string, done *client.Accepted, err error) error {
-	if done.Rebuilding != nil && !*done.Rebuilding {
+// printEdit prints the answer to a new spec.
+func printEdit(s *cli.Session, name string, done *client.Accepted) error {
+	outcome := "has the new spec"
+	switch {
+	case isRebuilding(done) && done.Method == "replace":
+		outcome = "is being replaced"
+	case isRebuilding(done):
+		outcome = "is being rebuilt"
+	case done.Method == "none" && done.Rebuilding != nil:
 		outcome = "has this spec, and is not being rebuilt"
 	}
-	return s.PrintResponse(done.JSON(), err, func(w io.Writer) error {
+	answer := struct {
+		OK bool `json:"ok"`
+		*client.Accepted
+	}{true, done}
+	return s.Print(answer, func(w io.Writer) error {
 		s.Warn(done.Warnings...)
 		return output.Line("query %s %s", name, outcome)(w)
 	})

@@ -401,7 +401,7 @@ func newQueryActions(s *cli.Session) []*cobra.Command {
 				})
 			}),
 		})
-		if action.name == "delete" {
+		if action.name == "delete" || action.name == "restart" {
 			cli.AllowLossFlag(commands[len(commands)-1].Flags(), &allowLoss)
 		}
 		if action.name == "restart" {

@@ -27,33 +27,28 @@ func (e *execution) noticeEffects(ctx context.Context, c *sql.CreateView) (edits
 	if err != nil || e.Guard.CheckSpec(body, e.queries.SinkKinds()) != nil {
 		return false
 	}
-	a, how, err := e.queries.Changes.AssessRedefinition(ctx, change.Redefinition{
-		Spec: body, FromNow: e.FromNow || e.Settings.AppliesFromNow(),
+	a, _, err := e.queries.Changes.AssessRedefinition(ctx, change.Redefinition{
+		Name: name, Spec: body, FromNow: e.FromNow || e.Settings.AppliesFromNow(),
 	})
 	if err == nil {
-		e.notify(describeAssessment(a, how)...)
+		e.notify(describeAssessment(a)...)
 	}
-	return err == nil && how == change.ByEdit
+	return err == nil && a.Method == change.ByEdit
 }
 
-func describeAssessment(a change.Assessment, how change.Method) (lines []string) {
-	if len(a.Changes) == 0 {
+func describeAssessment(a change.Assessment) (lines []string) {
+	switch a.Method {
+	case change.Unchanged:
 		return []string{"the definition is unchanged"}
-	}
-	switch {
-	case how == change.ByEdit:
+	case change.ByEdit:
 		lines = append(lines, "the view would keep its state")
-	case how == change.ByReplace:
-		lines = append(lines, "the view would be computed again, and its sink would get no row twice")
-	case a.Changes.Obstacles() == nil:
-		lines = append(lines, "the view would be rebuilt; with leat.from_now it could keep its state")
-	default:
-		lines = append(lines, "the view would be rebuilt")
-	}
-	for _, c := range a.Changes {
-		if how == change.ByEdit || c.State == statecompat.NeedsRebuild {
+		for _, c := range a.Changes {
 			lines = append(lines, fmt.Sprintf("the change of %s %s", c.At, c.Effect))
 		}
+	case change.ByReplace:
+		lines = append(lines, "the view would be computed again, and no row would be sent twice")
+	default:
+		lines = append(lines, "the view would be rebuilt")
 	}
 	for _, text := range a.Loses {
 		lines = append(lines, "it would lose rows: "+text)
@@ -63,8 +58,13 @@ func describeAssessment(a change.Assessment, how change.Method) (lines []string)
 	}
 	for _, d := range a.Dependents {
 		if d.State == statecompat.NeedsRebuild {
-			lines = append(lines, fmt.Sprintf("view %q depends on it, and would be rebuilt", d.Query))
+			lines = append(lines, fmt.Sprintf("view %q depends on it, and would be computed again", d.Query))
 		}
+	}
+	if a.Refusal != nil {
+		lines = append(lines, "the statement would be refused: "+a.Refusal.Message)
+	} else if a.Unchecked != "" {
+		lines = append(lines, a.Unchecked)
 	}
 	return lines
 }

@@ -51,14 +51,16 @@ func (e *execution) redefine(ctx context.Context, kind sql.ObjectKind, change ch
 	result, err := e.queries.Changes.Redefine(ctx, change)
 	action := "create"
 	if change.Replace || change.Spec != nil {
-		action = "replace"
+		action = result.Method.Action()
 	}
 	e.audit(action, object{kind, change.Name}, err)
 	if err != nil {
 		return err
 	}
 	for _, name := range result.Rebuilt {
-		e.audit("rebuild", object{sql.KindMaterializedView, name}, nil)
+		if name != change.Name {
+			e.audit(string(result.MethodOf(name)), object{sql.KindMaterializedView, name}, nil)
+		}
 	}
 	e.warn(result.Warnings...)
 	if e.converged != nil {

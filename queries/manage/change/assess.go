@@ -1,10 +1,14 @@
 package change
 
 import (
+	"cmp"
 	"context"
+	"math"
 
 	"leat/internal/fault"
 	"leat/internal/loss"
+	"leat/internal/usertext"
+	"leat/log/bus"
 	"leat/queries/plan/statecompat"
 	"leat/queries/results/sweep"
 	"leat/queries/spec"
@@ -15,19 +19,21 @@ import (
 
 // Assessment says what a new spec would keep, lose and repeat. Assess leaves none of its slices nil.
 type Assessment struct {
-	// Changes says for each changed field whether an edit could keep the state, whichever Method is assessed.
+	// Method is the one that has been or would be used. All other fields describe that method.
+	Method  Method              `json:"method,omitempty"`
 	Changes statecompat.Changes `json:"changes,omitzero"`
 	Loses   []string            `json:"loses,omitzero"`
 	Repeats []string            `json:"repeats,omitzero"`
-	// RebuildLoses is Loses for ByRebuild.
-	RebuildLoses []string `json:"rebuild_loses,omitzero"`
+	// Unchecked says which loss only the change itself can find; "" if there is none.
+	Unchecked string `json:"unchecked,omitempty"`
 	// Dependents has the queries that read this one, directly or indirectly, and that the caller may see.
 	Dependents []Dependent `json:"dependents,omitzero"`
 	// Refusal is the error that the change would get; nil if it would be made.
 	Refusal *Refusal `json:"refusal,omitzero"`
-
-	resends bool // a rebuild would send rows to the sink a second time
 }
+
+const readsNoRecords = "a dry run reads no records, so the replacement is still refused if the new spec leaves out one " +
+	"that the old spec has counted"
 
 // Dependent is what a change means for a query that reads the changed one.
 type Dependent struct {
@@ -50,7 +56,7 @@ func (a Assessment) Redacted(redact func(string) string) Assessment {
 		}
 		return shown
 	}
-	a.Loses, a.Repeats, a.RebuildLoses = all(a.Loses), all(a.Repeats), all(a.RebuildLoses)
+	a.Loses, a.Repeats = all(a.Loses), all(a.Repeats)
 	a.Changes = append(statecompat.Changes{}, a.Changes...)
 	for i := range a.Changes {
 		a.Changes[i].Effect = redact(a.Changes[i].Effect)
@@ -61,9 +67,16 @@ func (a Assessment) Redacted(redact func(string) string) Assessment {
 	return a
 }
 
-// Assess is the dry run of Edit, Replace or Rebuild. It stores nothing, and registers no schema. Their errors of kind
-// Conflict become Assessment.Refusal, and it returns their other errors.
+// Assess is the dry run of Change. It stores nothing, and registers no schema. The errors of kind Conflict become
+// Assessment.Refusal, and it returns the other errors.
 func (s *Service) Assess(ctx context.Context, how Method, body []byte) (Assessment, spec.Warnings, error) {
+	if how == Cheapest {
+		change, err := s.redefinitionOf(ctx, body)
+		if err != nil {
+			return Assessment{}, nil, err
+		}
+		return s.AssessRedefinition(ctx, change)
+	}
 	r := &request{Service: s, how: how, body: body, dryRun: true}
 	if err := r.compile(ctx); err != nil {
 		return Assessment{}, nil, err
@@ -75,78 +88,92 @@ func (s *Service) Assess(ctx context.Context, how Method, body []byte) (Assessme
 	if err != nil {
 		return Assessment{}, nil, err
 	}
-	a := Assessment{Changes: statecompat.Changes{}, Loses: []string{}, Repeats: []string{}, RebuildLoses: []string{}}
 	if r.plan != nil {
-		if err := r.assess(ctx, q, &a); err != nil {
-			return Assessment{}, nil, err
-		}
+		err = r.run(ctx)
 	}
-	a.Dependents, err = s.dependentsOf(ctx, q, r.rebuilds || a.Refusal != nil)
+	method := r.method()
+	if err != nil {
+		method = how
+	}
+	a, err := s.assessment(ctx, q, proposal{method, r.text, r.changes, r.lost, err})
 	return a, append(r.warnings, r.notes...), err
 }
 
-// AssessRedefinition is Assess for the Spec of a Redefinition, with the Method that Redefine would choose.
-func (s *Service) AssessRedefinition(ctx context.Context, change Redefinition) (Assessment, Method, error) {
-	try := func(how Method) (Assessment, bool) {
-		a, _, err := s.Assess(ctx, how, change.Spec)
-		return a, err == nil && a.Refusal == nil
+// AssessRedefinition is Assess for the Spec of a Redefinition.
+func (s *Service) AssessRedefinition(ctx context.Context, change Redefinition) (_ Assessment, _ spec.Warnings, err error) {
+	if change.Spec, err = s.unmasked(ctx, change.Spec); err != nil {
+		return Assessment{}, nil, err
 	}
-	if change.FromNow {
-		if a, works := try(ByEdit); works {
-			return a, ByEdit, nil
-		}
-	}
-	rebuild, _, err := s.Assess(ctx, ByRebuild, change.Spec)
-	if rebuild.resends && !loss.Allowed(ctx) { // see cascade.addHandoverIfNeeded
-		if a, works := try(ByReplace); works {
-			return a, ByReplace, nil
-		}
-	}
-	return rebuild, ByRebuild, err
+	ids := catalogue.IDs(math.MaxInt64) // no stored version has one of these
+	c := &cascade{Service: s, ctx: ctx, change: &change, txn: &bus.Txn{}, ids: &ids, dryRun: true}
+	a, err := c.assessment(asConflict(c.replaceSpec()))
+	return a, c.result.Warnings, err
 }
 
-// assess runs the compiled request for q, and describes its outcome in a.
-func (r *request) assess(ctx context.Context, q *catalogue.Query, a *Assessment) error {
-	edit := *r
-	edit.how = ByEdit
-	err := edit.run(ctx)
-	if fault.Retryable(err) || ctx.Err() != nil {
-		return err
+// assessSpec assesses the change that replaceSpec has added to the transaction.
+func (c *cascade) assessSpec() error {
+	a, err := c.assessment(nil)
+	c.result.Assessment = &a
+	return err
+}
+
+// assessment describes the outcome of replaceSpec, whose error is refusal.
+func (c *cascade) assessment(refusal error) (Assessment, error) {
+	q, err := c.catalogue.Find(c.change.Name)
+	if err != nil || c.result.Method == "" {
+		return Assessment{}, cmp.Or(err, refusal)
 	}
-	a.Changes = append(a.Changes, edit.changes...)
-	if edit.changes == nil && err != nil { // the two plans could not be compared
-		for _, member := range spec.ChangedMembers(q.Spec, r.text) {
-			a.Changes = append(a.Changes, statecompat.Change{
-				At: "/" + member, State: statecompat.NeedsRebuild, Effect: "cannot be applied to the running query",
-			})
-		}
-	}
-	r.outcome = edit.outcome
-	if r.how != ByEdit {
-		err = r.run(ctx)
-	}
-	if f := fault.As(err); f != nil && f.Kind == fault.Conflict {
+	text := usertext.PlainJSON(c.change.Spec)
+	return c.Service.assessment(c.ctx, q, proposal{c.result.Method, text, c.rootChanges, c.rootLosses, refusal})
+}
+
+// proposal is the outcome of a change whose transaction has been discarded.
+type proposal struct {
+	method  Method
+	text    []byte              // the new spec
+	changes statecompat.Changes // of an edit; nil unless the plans have been compared
+	lost    sweep.LossList
+	err     error
+}
+
+// assessment describes a proposal for q.
+func (s *Service) assessment(ctx context.Context, q *catalogue.Query, p proposal) (Assessment, error) {
+	a := Assessment{Method: p.method, Changes: p.changesOf(q)}
+	if f := fault.As(p.err); f != nil && f.Kind == fault.Conflict {
 		a.Refusal = &Refusal{f.Code, f.Error()}
-	} else if err != nil {
-		return err
+	} else if p.err != nil {
+		return Assessment{}, p.err
 	}
-	saved, _, err := checkpoint.Load(r.docs, q.Shard, q.ID)
+	saved, _, err := checkpoint.Load(s.docs, q.Shard, q.ID)
 	if err != nil {
-		return err
+		return Assessment{}, err
 	}
-	if r.how == ByRebuild && r.rebuilds && saved.Rows.Out > 0 {
-		r.lost = append(r.lost, sweep.Repetition("its results would get all rows again, after the present ones"))
+	if p.method == ByRebuild && saved.Rows.Out > 0 {
+		p.lost = append(p.lost, sweep.Repetition("its results would get all rows again, after the present ones"))
 	}
-	v, err := r.compiler.versionOf(ctx, r.plan, r.text)
-	if err != nil {
-		return err
+	if p.method == ByReplace && a.Refusal == nil && !loss.Allowed(ctx) {
+		a.Unchecked = readsNoRecords
 	}
-	v.Shard = q.Shard
-	built := q.WithVersion(v, catalogue.Building)
-	a.Loses, a.Repeats = r.lost.Lost(), r.lost.Repeated()
-	a.RebuildLoses = append(r.losses.WithReaders(q, built), r.compiler.lossesBySchemas(ctx, q, r.plan)...).Lost()
-	a.resends = r.losses.Repeats(q, built)
-	return nil
+	a.Loses, a.Repeats = p.lost.Lost(), p.lost.Repeated()
+	a.Dependents, err = s.dependentsOf(ctx, q, p.method == ByReplace || p.method == ByRebuild)
+	return a, err
+}
+
+// changesOf returns Assessment.Changes.
+func (p proposal) changesOf(q *catalogue.Query) statecompat.Changes {
+	list, effect := statecompat.Changes{}, "applies to all records"
+	switch {
+	case p.method == Unchanged:
+		return list
+	case p.method == ByEdit && (p.changes != nil || p.err == nil):
+		return append(list, p.changes...)
+	case p.method == ByEdit: // the two plans could not be compared
+		effect = "cannot be applied to the running query"
+	}
+	for _, at := range spec.Differences(q.Spec, p.text) {
+		list = append(list, statecompat.Change{At: at, State: statecompat.NeedsRebuild, Effect: effect})
+	}
+	return list
 }
 
 func (s *Service) dependentsOf(ctx context.Context, q *catalogue.Query, rebuilt bool) ([]Dependent, error) {

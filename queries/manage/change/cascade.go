@@ -5,12 +5,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"leat/internal/fault"
 	"leat/internal/loss"
 	"leat/log/bus"
 	"leat/queries/plan"
+	"leat/queries/plan/statecompat"
 	"leat/queries/results/sweep"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
@@ -27,19 +27,22 @@ type cascade struct {
 	txn    *bus.Txn
 	ids    *catalogue.IDs
 	result Redefined
+	dryRun bool // the transaction will be discarded, so no schema may be registered
 
 	// root is the query whose spec is being replaced. It already has the new spec. root is nil if the changed object is
 	// a table or a non-materialized view.
 	root        *catalogue.Query
 	rootChanged bool
-	// rootPlan is the plan of the changed query's new version. It is nil unless the change starts a rebuild of that
-	// query.
-	rootPlan *plan.Plan
+	rootPlan    *plan.Plan // of the new spec; nil unless it has been compiled
+	// recomputesRoot is true if choose has given root a new version. rootRefusal is then the result of its check of
+	// losses.
+	recomputesRoot bool
+	rootRefusal    error
+	rootLosses     sweep.LossList
+	rootChanges    statecompat.Changes // of an edit
 	// rootEditable is true if the changed query could avoid a rebuild with Redefinition.FromNow. The user may then
 	// get a hint that suggests this option.
 	rootEditable bool
-	// rootReplaceable is true if the changed query has all its records, and only its sink prevents a handover.
-	rootReplaceable bool
 	// editRefusal is the problem that an edit would have with the new spec, although a new query could have that spec.
 	editRefusal error
 	pendingEdit *pendingEdit // nil unless the changed query is edited
@@ -163,19 +166,9 @@ func (c *cascade) follow(q *catalogue.Query) error {
 	if c.skipped[q.Name] || v.Unreadable != nil {
 		return nil
 	}
-	if q == c.root && c.rootPlan != nil {
-		e := q.Entry
-		e.Rebuild = new(*e.Rebuild)
-		if err := c.addHandoverIfNeeded(q, e.Rebuild, c.rootPlan); err != nil {
-			return err
-		}
-		bySchemas := c.compiler.lossesBySchemas(c.ctx, q, c.rootPlan)
-		if len(bySchemas) > 0 && !loss.Allowed(c.ctx) {
-			c.obstacles = append(c.obstacles, c.lossObstacle(q, strings.Join(bySchemas.Texts(), ", and ")))
-		}
-		c.accepted = append(c.accepted, bySchemas.Warnings(q.Name)...)
-		c.updates = append(c.updates, update{q, e, c.rootPlan})
-		return c.rebuild(q, q.WithVersion(*e.Rebuild, catalogue.Building), true)
+	if q == c.root && c.recomputesRoot {
+		c.updates = append(c.updates, update{q, q.Entry, c.rootPlan})
+		return c.rebuild(q, q.Rebuild, true)
 	}
 	outdated, err := c.catalogue.Outdated(v)
 	if err != nil {
@@ -356,7 +349,7 @@ func (c *cascade) rebuild(q, newVersion *catalogue.Query, dueToChange bool) erro
 		c.obstacles = append(c.obstacles, c.forbiddenObstacle("a materialized view"))
 		return nil
 	}
-	if dueToChange && newVersion.Handover == nil { // a handover has been checked for losses
+	if isChecked := newVersion.Handover != nil || q == c.root && c.recomputesRoot; dueToChange && !isChecked {
 		switch lost := c.losses.Of(q, newVersion, c.change.Topic); {
 		case lost == "":
 		case loss.Allowed(c.ctx):
@@ -428,12 +421,21 @@ func (c *cascade) report(q *catalogue.Query) {
 	if !c.rebuilding[q.Name] || !c.isAuthorized(q) {
 		return
 	}
+	method := ByRebuild
+	if c.handovers[q.Name] != nil || !c.caused[q.Name] && q.Rebuild != nil && q.Rebuild.Handover != nil {
+		method = ByReplace
+	}
+	if q == c.root {
+		c.result.Method = method
+	}
 	if c.caused[q.Name] {
 		c.result.Rebuilt = append(c.result.Rebuilt, q.Name)
 	}
+	if c.caused[q.Name] && method == ByReplace {
+		c.result.Replaced = append(c.result.Replaced, q.Name)
+	}
 	c.result.Awaited = append(c.result.Awaited, q.Name)
-	handsOver := func(u update) bool { return u.query == q && u.plan != nil && u.entry.Rebuild.Handover != nil }
-	if q.Paused && !slices.ContainsFunc(c.updates, handsOver) {
+	if q.Paused && method == ByRebuild && !(q == c.root && c.recomputesRoot) {
 		c.warn(fmt.Sprintf(`query %q is paused, so its rebuild waits until it is resumed`, q.Name))
 	}
 }
@@ -441,6 +443,14 @@ func (c *cascade) report(q *catalogue.Query) {
 // store adds the updated catalogue entries to the transaction. The schemas of sinks are registered only here, after all
 // checks have passed.
 func (c *cascade) store() (err error) {
+	if c.dryRun {
+		return nil
+	}
+	if c.recomputesRoot {
+		if err := c.compiler.brokers.prepare(c.ctx, c.rootPlan); err != nil {
+			return err
+		}
+	}
 	if c.rootChanged && !slices.ContainsFunc(c.updates, func(u update) bool { return u.query == c.root }) {
 		c.updates = append(c.updates, update{c.root, c.root.Entry, nil})
 	}

@@ -20,10 +20,8 @@ import (
 
 func errAnotherSpec(name string, differences []string) error {
 	return fault.New(fault.Conflict, "query_exists",
-		"query %q already exists with a different spec: they differ at %s; %s replaces it and computes its rows again, "+
-			"and %s keeps its rows if the change allows that",
-		name, strings.Join(differences, ", "), howto.ReplaceWithSpec.For(name), howto.EditWithSpec.For(name)).
-		With("differences", differences)
+		"query %q already exists with a different spec: they differ at %s; %s changes it",
+		name, strings.Join(differences, ", "), howto.ChangeWithSpec.For(name)).With("differences", differences)
 }
 
 // Create adds a query to the catalogue, which starts it. existing is true if a query with the same name and spec

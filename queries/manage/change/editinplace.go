@@ -10,29 +10,41 @@ import (
 	"leat/queries/stored/catalogue"
 )
 
-// editInPlace tries to replace q's spec without a rebuild, and returns the resulting catalogue entry. text is the new
-// spec. sameRows is true if the old and the new spec compute the same rows. ok is false if q has to be rebuilt instead.
-func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e catalogue.Entry, ok bool, err error) {
+// editInPlace returns the catalogue entry of q after an edit to the spec in text. ok is false if q has to be computed
+// again instead, because its state does not fit, or because the edit is neither exact nor requested with FromNow.
+func (c *cascade) editInPlace(q *catalogue.Query, text []byte) (e catalogue.Entry, ok bool, err error) {
 	var readers bus.Txn
 	edited, compatible, err := c.planEdit(q, text, &readers)
-	switch requested := c.change.FromNow; {
-	case !sameRows && !requested:
-		c.rootEditable = compatible
-		// Ignore err: the edit was only a trial, to find out whether to suggest it to the user.
+	switch {
+	case !compatible && c.change.FromNow && err == nil:
+		c.warn(fmt.Sprintf("the change cannot be applied to new records only, so %q is recomputed", q.Name))
 		return e, false, nil
-	case compatible:
+	case !compatible || err != nil:
+		return e, false, err
+	}
+	isRead, err := c.isRead(q)
+	if err != nil || !c.change.FromNow && !edited.changes.IsExact(isRead) {
+		c.rootEditable = true
+		return e, false, err
+	}
+	if !c.dryRun {
 		if err := edited.pinSinkSchema(c.ctx, q); err != nil {
 			return e, false, err
 		}
-		next := q.WithEntry(edited.Entry)
-		e, c.pendingEdit = edited.Entry, c.newPendingEdit(q, next)
-		c.txn.Puts = append(c.txn.Puts, readers.Puts...)
-		c.result.Warnings = slices.Concat(c.result.Warnings, oldRowsWarning(q, next), retypedRowsWarning(q, next),
-			edited.warnings)
-	case requested && err == nil:
-		c.warn(fmt.Sprintf("the change cannot be applied to new records only, so %q is recomputed", q.Name))
 	}
-	return e, compatible, err
+	next := q.WithEntry(edited.Entry)
+	c.rootChanges, c.pendingEdit = edited.changes, c.newPendingEdit(q, next)
+	c.txn.Puts = append(c.txn.Puts, readers.Puts...)
+	c.result.Warnings = slices.Concat(c.result.Warnings, oldRowsWarning(q, next), retypedRowsWarning(q, next),
+		edited.changes.Warnings(), edited.warnings)
+	return edited.Entry, true, nil
+}
+
+// isRead reports whether all rows of q have to follow from its newest spec, even if it has no view. That is so if other
+// queries read them, and for a materialized view, which SELECT reads.
+func (c *cascade) isRead(q *catalogue.Query) (bool, error) {
+	readers, err := c.catalogue.Readers(q.Name)
+	return len(readers) > 0 || q.Parsed.Statement != nil, err
 }
 
 // planEdit returns the catalogue entry that q would have after an in-place edit to the spec in text. It adds the
@@ -42,7 +54,7 @@ func (c *cascade) planEdit(
 	q *catalogue.Query, text []byte, t *bus.Txn,
 ) (e editedEntry, compatible bool, err error) {
 	e.Entry = q.Entry
-	if q.Rebuild != nil || c.compiler.tables.Outdated(q) != "" {
+	if c.compiler.tables.Outdated(q) != "" {
 		return e, false, nil
 	}
 	if err = c.edit(c.ctx, q, &e, text); err == nil {
@@ -56,7 +68,7 @@ func (c *cascade) planEdit(
 	if fault.KindOf(err) == fault.Invalid {
 		c.editRefusal = err
 	}
-	if fault.KindOf(err) == fault.Conflict || isRefusal(err) {
+	if err != nil && !fault.Retryable(err) && c.ctx.Err() == nil {
 		return e, false, nil
 	}
 	return e, compatible, err

@@ -1,7 +1,6 @@
 package change
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -153,21 +152,6 @@ func explainOwnNames(err error) error {
 		}
 	}
 	return spec.Problems(problems).Fault()
-}
-
-// editWithOwnNames is editInPlace for a spec that the newest schemas refuse, so that q cannot be rebuilt with it. own
-// is q's present spec. It returns the refusal unless the edit is made.
-func (c *cascade) editWithOwnNames(q *catalogue.Query, own []byte, refusal error) (e catalogue.Entry, _ error) {
-	next, text, warnings, err := c.compiler.compileWithOwnNames(c.ctx, c.change.Spec)
-	if next == nil {
-		return e, cmp.Or(err, refusal)
-	}
-	c.result.Warnings = warnings
-	e, ok, err := c.editInPlace(q, text, spec.DiffersInLimits(own, text))
-	if !ok {
-		return e, cmp.Or(err, refusal)
-	}
-	return e, err
 }
 
 // pinSinkSchema registers the schema that the sink of q has chosen in the edit, if it has. Call it only for an edit

@@ -125,9 +125,14 @@ func (s *Service) setPaused(
 //
 // The old logs are deleted asynchronously. If the query has a sink, the old results are kept until the sweep has
 // deleted the stale keys from the sink's target.
+//
+// It returns the error of loss.Check if records are gone, or if a sink would get rows twice.
 func (s *Service) Restart(ctx context.Context, name string) error {
 	restart := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if err := authz.CheckStart(ctx, q); err != nil {
+			return true, err
+		}
+		if err := s.planRestart(q).check(ctx, ""); err != nil {
 			return true, err
 		}
 		e := q.Entry

@@ -31,8 +31,9 @@ type obstacle struct {
 	warning string
 }
 
-// refusal returns the error for c.obstacles, or nil if the change may be made. Broken dependents come last, and are
-// all named. So a client that gets DependentObjectsStillExist knows all that its consent would permit.
+// refusal returns the error for c.obstacles, or nil if the change may be made. The losses of the changed query may name
+// dependents, so they come after the check of permissions. Broken dependents come last, and are all named. So a client
+// that gets DependentObjectsStillExist knows all that its consent would permit.
 func (c *cascade) refusal() error {
 	var broken []string
 	var first obstacle
@@ -44,8 +45,8 @@ func (c *cascade) refusal() error {
 			first, broken = cmp.Or(first, o), append(broken, o.broken)
 		}
 	}
-	if broken == nil || loss.Allowed(c.ctx) && !c.change.KeepDependents {
-		return nil
+	if c.rootRefusal != nil || broken == nil || loss.Allowed(c.ctx) && !c.change.KeepDependents {
+		return c.rootRefusal
 	}
 	hint := fmt.Sprintf("First change %s so that it works with both definitions, or drop it.", first.broken)
 	if !c.change.KeepDependents {
@@ -72,23 +73,28 @@ func errorMessage(compileErr error) string {
 }
 
 func (c *cascade) lossObstacle(q *catalogue.Query, lost string) obstacle {
-	alternative := ""
-	switch {
-	case c.rootEditable:
-		alternative = fmt.Sprintf(" To apply the change to new records only, use %s.", howto.FromNow)
-	case c.change.FromNow && c.editRefusal != nil:
-		alternative = fmt.Sprintf(" This change cannot be applied to new records only (%v).", c.editRefusal)
-	case c.change.FromNow:
-		alternative = " This change cannot be applied to new records only."
-	}
-	if c.rootReplaceable && q == c.root {
-		alternative += fmt.Sprintf(" To send only further rows to its sink, use %s.", howto.ReplaceWithSpec.For(q.Name))
+	hint := "Nothing has been changed"
+	if remedy := c.editRemedy(); remedy != "" {
+		hint += "; " + remedy
 	}
 	return obstacle{
 		err: sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
 			"materialized view %q would have to be rebuilt, but %s", q.Name, lost).
-			WithHint("Nothing has been changed.%s To rebuild it anyway, use %s.", alternative, howto.AllowLoss),
+			WithHint("%s. To rebuild it anyway, use %s.", hint, howto.AllowLoss),
 	}
+}
+
+// editRemedy says whether an edit of the changed query would avoid a loss, or returns "".
+func (c *cascade) editRemedy() string {
+	switch {
+	case c.rootEditable:
+		return "to apply the change to new records only, use " + cmp.Or(c.change.fromNowAdvice, howto.FromNow)
+	case c.change.FromNow && c.editRefusal != nil:
+		return fmt.Sprintf("the change cannot be applied to new records only (%v)", c.editRefusal)
+	case c.change.FromNow:
+		return "the change cannot be applied to new records only"
+	}
+	return ""
 }
 
 func (c *cascade) forbiddenObstacle(dependent string) obstacle {

@@ -2,11 +2,8 @@ package change
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	"leat/internal/howto"
-	"leat/internal/loss"
 	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/plan"
@@ -31,15 +28,15 @@ import (
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
 // continues to run until the new one has caught up. The spec may be the one that the query already has.
 //
-// The warnings say which rows the rebuild would lose. Deployment scripts resend unchanged specs, so an unchanged spec
-// does not start a rebuild that would lose rows, unless loss.Allowed(ctx).
+// Deployment scripts resend unchanged specs. So if the rebuild of an unchanged spec is refused, that is only a warning.
 //
 // If a rebuild with the same spec is in progress, it continues, and existing is true. If that rebuild has failed, it is
 // restarted. Sending the spec of the current version cancels a rebuild in progress, unless source tables have changed
-// since. If no rebuild is in progress after the call, one of the warnings satisfies SaysNotRebuilt.
+// since.
 //
-// Errors have a fault.Kind. Besides errors in the spec, Rebuild returns NotFound "unknown_query", and Conflict
-// "query_has_readers" if the spec would break a downstream query.
+// Errors have a fault.Kind. Besides errors in the spec, Rebuild returns NotFound "unknown_query", Conflict
+// "query_has_readers" if the spec would break a downstream query, and the error of loss.Check if records are gone or a
+// sink would get rows twice.
 func (s *Service) Rebuild(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
@@ -74,19 +71,20 @@ func (r *request) prepareRebuild(
 	if err := r.readerGuard.checkReadersFit(ctx, built); err != nil {
 		return true, err
 	}
-	if warning := r.reasonToKeep(ctx, q, built, next); warning != "" {
-		r.existing, r.notes = true, spec.Warnings{warning}
+	f := r.planRebuild(ctx, q, built, next)
+	r.lost = f.losses
+	switch err := f.check(ctx, rebuildRemedy(q, built, f)); {
+	case err == nil, hasSpecOf(q.Rebuild, built) && q.Rebuild.Handover == nil && shard == q.Rebuild.Shard: // a retry
+	case r.onlyResends(ctx, q, built, next):
+		r.existing, r.notes = true, notRebuiltWarning(err)
 		if spec.Differences(q.Spec, r.text) == nil {
 			e.Text = originalText(r.body)
 		}
 		return q.Rebuild == nil && e.Text == q.Text, catalogue.Put(t, e)
+	default:
+		return true, err
 	}
-	bySchemas := r.compiler.lossesBySchemas(ctx, q, next)
-	r.rebuilds, r.lost = true, append(r.losses.WithReaders(q, built), bySchemas...)
-	r.notes = slices.Concat(r.losses.Warnings(q, built), bySchemas.Warnings(q.Name), r.typeWarnings(ctx, q, next))
-	if q.Paused {
-		r.notes = append(r.notes, "the query is paused, so the rebuild waits until it is resumed")
-	}
+	r.rebuilds, r.notes = true, f.warnings
 	e.Rebuild = &v
 	return false, catalogue.Put(t, e)
 }
@@ -96,26 +94,30 @@ func (s *Service) typeWarnings(ctx context.Context, q *catalogue.Query, next *pl
 	return append(retypedFields(ctx, s.catalogue, q, next), s.compiler.formerLabels(ctx, q, next)...)
 }
 
-// reasonToKeep returns a warning if q should keep its current version instead of being rebuilt as newVersion, because
-// the spec is unchanged and a rebuild would lose rows. Otherwise it returns "". newPlan is the plan of newVersion.
-func (s *Service) reasonToKeep(ctx context.Context, q, newVersion *catalogue.Query, newPlan *plan.Plan) string {
-	hasSpec := func(v *catalogue.Query) bool {
-		return v != nil && spec.Differences(spec.Reworded(v.Spec, newVersion.Spec), newVersion.Spec) == nil
-	}
-	if loss.Allowed(ctx) || !hasSpec(q) || hasSpec(q.Rebuild) {
+// rebuildRemedy returns the call that changes q without sending rows twice, or "" if it would not help.
+func rebuildRemedy(q, built *catalogue.Query, f forfeit) string {
+	if len(f.losses.Lost()) > 0 || built.Shard != q.Shard || hasSpecOf(q, built) {
 		return ""
 	}
-	losses := s.losses.WithReaders(q, newVersion)
-	// A different shard means that the caller asks to move the query, and is not merely resending its spec.
-	moves := newVersion.Shard != q.Shard
-	if len(losses) == 0 || moves && len(losses.Lost()) == 0 || correctsResults(ctx, newPlan, q) {
-		return ""
+	return howto.ChangeWithSpec.For(q.Name) + " sends no row twice"
+}
+
+// onlyResends reports whether a request for built, a new version of q with the plan next, would change nothing.
+func (s *Service) onlyResends(ctx context.Context, q, built *catalogue.Query, next *plan.Plan) bool {
+	if !hasSpecOf(q, built) || built.Shard != q.Shard || correctsResults(ctx, next, q) {
+		return false
 	}
-	if p, err := s.catalogue.Compile(ctx, q); err == nil && s.tablesHaveChanged(ctx, p) {
-		return "" // q was stopped by a change to a source table, and can continue only after a rebuild
-	}
-	return notRebuilt + ", because the spec is unchanged and a rebuild may lose or repeat rows: " +
-		strings.Join(losses.Texts(), "; ") + "; to rebuild it anyway, add " + howto.AllowLoss
+	p, err := s.catalogue.Compile(ctx, q)
+	return err != nil || !s.tablesHaveChanged(ctx, p)
+}
+
+// hasSpecOf reports whether v, which may be nil, has the spec of other.
+func hasSpecOf(v, other *catalogue.Query) bool {
+	return v != nil && spec.Differences(spec.Reworded(v.Spec, other.Spec), other.Spec) == nil
+}
+
+func notRebuiltWarning(refusal error) spec.Warnings {
+	return spec.Warnings{notRebuilt + ", because the spec is unchanged and " + refusal.Error()}
 }
 
 const (
@@ -123,10 +125,6 @@ const (
 	alreadyRuns      = notRebuilt + ": the query already runs with this spec"
 	rebuildCancelled = alreadyRuns + ", so its rebuild with another is cancelled"
 )
-
-// SaysNotRebuilt reports whether warning is one of Rebuild's "nothing is rebuilt" warnings. Such a warning means that
-// no rebuild is in progress.
-func SaysNotRebuilt(warning string) bool { return strings.HasPrefix(warning, notRebuilt) }
 
 // isOutdated reports whether rebuilding version v with the same spec would change its keys, types or enum labels.
 // newPlan is a freshly compiled plan for that spec.

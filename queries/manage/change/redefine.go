@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"slices"
 
-	"leat/internal/loss"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/spec"
@@ -49,15 +49,20 @@ type Redefinition struct {
 	// KeepDependents refuses to break a dependent even if the caller consents to losses. It is for a caller that makes
 	// several changes, and finds their order by these refusals.
 	KeepDependents bool
-	// FromNow keeps the existing rows, and applies the new Spec to further records only. The query is then rebuilt only
-	// if it cannot be edited in place.
+	// FromNow keeps the existing rows, and applies the new Spec to further records only. The query is then computed
+	// again only if it cannot be edited in place.
 	FromNow bool
+
+	fromNowAdvice string // how the caller asks for an edit; "" stands for howto.FromNow
 }
 
 // Redefined is the result of a Redefinition. Its lists are in dependency order, and name only queries that the caller
 // may read.
 type Redefined struct {
-	Rebuilt []string // the names of the queries that are rebuilt because of the redefinition
+	// Method says how the query gets Redefinition.Spec. It is also set after a refusal, if one has been chosen.
+	Method   Method
+	Rebuilt  []string // the names of the queries that are computed again because of the redefinition
+	Replaced []string // those of Rebuilt that get a handover
 	// Awaited lists the queries that must switch to their new versions before the change is complete. It includes all of
 	// Rebuilt, and any affected query whose rebuild was already in progress.
 	Awaited  []string
@@ -66,25 +71,34 @@ type Redefined struct {
 	Assessment *Assessment
 }
 
+// MethodOf returns the method by which one of Rebuilt is computed again.
+func (r Redefined) MethodOf(query string) Method {
+	if slices.Contains(r.Replaced, query) {
+		return ByReplace
+	}
+	return ByRebuild
+}
+
 // Redefine changes a definition and starts the rebuilds that the change requires. It does not wait for them; Rebuilding
 // reports which are still pending. Errors have a fault.Kind or a SQLSTATE: DependentObjectsStillExist if a dependent
-// would break, and ObjectNotInPrerequisiteState if a dependent would lose rows.
+// would break, and ObjectNotInPrerequisiteState if a dependent would lose rows. A loss of the changed query itself is
+// the error of loss.Check.
 func (s *Service) Redefine(ctx context.Context, change Redefinition) (result Redefined, err error) {
 	if change.Spec, err = s.unmasked(ctx, change.Spec); err != nil {
 		return result, err
 	}
 	var replaced, declared *sqltable.Definition // the declaration that is replaced, and the new one
-	var pending *pendingEdit
+	var c *cascade
 	erased := false
 	prepare := func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
-		c := &cascade{Service: s, ctx: ctx, change: &change, txn: t, ids: ids}
+		c = &cascade{Service: s, ctx: ctx, change: &change, txn: t, ids: ids}
 		switch {
 		case change.Declare != nil:
 			if replaced, declared, err = s.declare(ctx, &change, replaced, declared); err == nil {
 				err = c.declare(declared, replaced == nil)
 			}
 		case change.Spec != nil:
-			if err = c.replaceSpec(); err == nil && s.runsNoJobs {
+			if err = c.replaceSpec(); err == nil && s.runsNoJobs && c.result.Method != Unchanged {
 				err = c.assessSpec()
 			}
 		default:
@@ -92,7 +106,7 @@ func (s *Service) Redefine(ctx context.Context, change Redefinition) (result Red
 				erased, t.Frees, err = true, true, change.Erase()
 			}
 		}
-		result, pending = c.result, c.pendingEdit
+		result = c.result
 		return len(t.Puts) == 0, err
 	}
 	if change.Erase != nil {
@@ -112,8 +126,12 @@ func (s *Service) Redefine(ctx context.Context, change Redefinition) (result Red
 			return result, err
 		}
 	}
-	if err = s.catalogue.Change(ctx, prepare); err == nil {
-		result.Warnings = append(result.Warnings, s.awaitEdit(ctx, pending)...)
+	if change.Spec != nil {
+		s.awaitHandovers(ctx, change.Name)
+	}
+	if err = s.catalogue.Change(ctx, prepare); err == nil && result.Method == ByEdit {
+		s.openSinks(ctx, c.rootPlan)
+		result.Warnings = append(result.Warnings, s.awaitEdit(ctx, c.pendingEdit)...)
 	}
 	return result, err
 }
@@ -177,84 +195,16 @@ func (c *cascade) replaceSpec() error {
 		_, _, _, err := c.compiler.compile(c.ctx, body) // the spec is malformed; compile it to get a detailed error
 		return err
 	}
-	e, err := c.entryWithSpec(q, compact.Bytes())
+	e, err := c.choose(q, compact.Bytes())
 	if err != nil {
 		return err
 	}
 	cmp.Or(e.Rebuild, &e.Version).Text = originalText(body)
-	// An incremented Resumes counter marks an in-place edit. Such an edit needs no rebuild, and has already updated q's
-	// downstream queries.
-	if e.Resumes != q.Resumes {
+	if c.result.Method == ByEdit { // it has already updated q's downstream queries
 		return catalogue.Put(c.txn, e)
 	}
 	c.root, c.rootChanged = q.WithEntry(e), !bytes.Equal(bus.EncodeDoc(e), bus.EncodeDoc(q.Entry))
-	return c.run()
-}
-
-// assessSpec assesses the change that replaceSpec has added to the transaction.
-func (c *cascade) assessSpec() error {
-	future := c.compiler.forecast()
-	before, err := c.catalogue.Find(c.change.Name)
-	if err := cmp.Or(err, future.apply(c.ctx, *c.txn)); err != nil {
-		return err
-	}
-	after, err := future.catalogue.Find(c.change.Name)
-	ctx, how := loss.WithConsent(c.ctx, true), ByRebuild // the cascade has checked the losses
-	switch {
-	case err != nil || newest(after).ID == newest(before).ID && after.Resumes == before.Resumes:
-		return err
-	case after.Rebuild == nil:
-		how = ByEdit
-	case after.Rebuild.Handover != nil:
-		how = ByReplace
-	}
-	a, _, err := c.Assess(ctx, how, c.change.Spec)
-	if err == nil {
-		c.result.Assessment = &a
-	}
-	return retryableOnly(err)
-}
-
-// entryWithSpec returns the catalogue entry of q with text as its newest spec. The entry includes a new rebuild only if
-// the existing state cannot be kept.
-func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.Entry, err error) {
-	reworded := func(v *catalogue.Query) (_ []byte, same bool) {
-		own := spec.Reworded(v.Spec, text)
-		return own, spec.Differences(own, text) == nil
-	}
-	if own, same := reworded(newest(q)); same {
-		e = q.Entry
-		if e.Rebuild != nil {
-			e.Rebuild = new(*e.Rebuild)
-		}
-		cmp.Or(e.Rebuild, &e.Version).Spec = own
-		return e, nil
-	}
-	e = c.withoutRebuild(c.txn, q)
-	own, same := reworded(q)
-	if same { // the edit reverts to the current version's spec, so just cancel any rebuild in progress
-		e.Spec = own
-		return e, nil
-	}
-	next, text, warnings, err := c.compiler.compile(c.ctx, c.change.Spec)
-	if isRefusal(err) {
-		return c.editWithOwnNames(q, own, err)
-	}
-	if err == nil {
-		err = c.compiler.checkRebuildsOfWriters(c.ctx, next, text)
-	}
-	if err != nil {
-		return e, err
-	}
-	c.result.Warnings = warnings
-	if e, ok := c.withNewNames(q, text); ok {
-		return e, nil
-	}
-	if edited, ok, err := c.editInPlace(q, text, spec.DiffersInLimits(own, text)); ok || err != nil {
-		return edited, err
-	}
-	v, err := c.compiler.versionOf(c.ctx, next, text)
-	v.ID, v.Shard = c.ids.Next(), q.Shard
-	e.Rebuild, c.rootPlan = &v, next
-	return e, err
+	err = c.run()
+	c.result.Method = cmp.Or(c.result.Method, Unchanged)
+	return err
 }

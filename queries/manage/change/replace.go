@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"leat/codecs"
 	"leat/codecs/formats"
@@ -28,7 +27,7 @@ import (
 // the sinks without a key therefore get no row twice, and miss none. A paused query is replaced too, and stays paused.
 //
 // If the query already has the spec, a rebuild with another spec is cancelled. Otherwise the query is replaced only if
-// that may change its rows and loses none. If no replacement starts, one of the warnings satisfies SaysNotRebuilt.
+// that may change its rows and loses none.
 //
 // Besides the errors of Rebuild, there are two of kind Conflict. "rows_lost" means that rows would be lost or repeated;
 // consent (loss.Allowed) turns that into warnings. "not_replaceable" means that no handover is possible.
@@ -39,12 +38,11 @@ func (s *Service) Replace(
 }
 
 // checkReplace makes the checks of Replace that do not depend on the query.
-func (r *request) checkReplace(ctx context.Context) error {
+func (s *Service) checkReplace(ctx context.Context, name string) error {
 	if node := requestedNode(ctx); node != "" {
-		return fault.New(fault.Invalid, "invalid_parameter", "a query is replaced on its present node: "+
-			"%s moves it", howto.MoveQuery.For(r.name, node)).With("parameter", "node")
+		return errNotMoved(name, node)
 	}
-	return r.require(ctx, feature.Edits)
+	return s.require(ctx, feature.Edits)
 }
 
 // alarmsRecomputed is a warning and not a loss, because the two versions usually agree on which keys fire.
@@ -81,8 +79,7 @@ func (r *request) prepareReplace(
 		e.Text, r.notes = originalText(r.body), spec.Warnings{rebuildCancelled}
 		return false, catalogue.Put(t, e)
 	case r.isSwitching(q):
-		return true, errNotReplaceable(q, "its last rebuild is still switching to the new version: try again when "+
-			howto.ShowQuery.For(q.Name)+" no longer shows a rebuild")
+		return true, errSwitching(q)
 	case building != nil && building.Handover != nil && r.isNext(ctx, building) && !r.statuses.HasFailed(building):
 		h := *building.Handover
 		r.describeRequest(ctx, q, &h)
@@ -90,38 +87,25 @@ func (r *request) prepareReplace(
 		e.Rebuild.Text, r.rebuilds = originalText(r.body), true
 		return reflect.DeepEqual(e.Rebuild, q.Entry.Rebuild), catalogue.Put(t, e)
 	}
-	var minor sweep.LossList
+	var f forfeit
 	v, next, err := r.nextVersion(ctx, ids, q.Shard)
 	if err == nil {
 		err = r.readerGuard.checkReadersFit(ctx, q.WithVersion(v, catalogue.Building))
 	}
 	if err == nil {
-		v.Handover, r.lost, minor, err = r.planHandover(ctx, q, q.WithVersion(v, catalogue.Building), next)
+		f, err = r.planReplacement(ctx, q, &v, next)
 	}
 	if err != nil {
 		return true, err
 	}
-	if err := checkLosses(q, v.Handover, r.lost); err != nil && (!isSame || q.Rebuild != nil) {
+	r.lost = f.all()
+	if err := f.check(ctx, ""); err != nil && (!isSame || q.Rebuild != nil) {
 		return true, err
-	} else if err != nil { // deployment scripts resend unchanged specs
-		r.notes = spec.Warnings{notRebuilt + ", because the spec is unchanged and " + err.Error()}
+	} else if err != nil {
+		r.notes = notRebuiltWarning(err)
 		return putText(t, q, r.body)
 	}
-	rebuilt, err := r.rebuiltDependents(q, v.Handover)
-	if err != nil {
-		return true, err
-	}
-	r.lost = slices.Concat(r.lost, rebuilt, minor)
-	r.notes = append(r.notes, r.lost.Warnings(q.Name)...)
-	r.notes = append(r.notes, r.typeWarnings(ctx, q, next)...)
-	r.notes = append(r.notes, keptKeysWarning(q, q.WithVersion(v, catalogue.Building))...)
-	r.notes = append(r.notes, tableKeyWarning(q, q.WithVersion(v, catalogue.Building))...)
-	if next.HasAlarm() {
-		r.notes = append(r.notes, alarmsRecomputed)
-	}
-	if next.HasLookup() && !next.IsStateless() {
-		r.notes = append(r.notes, lookupsRepeated)
-	}
+	r.notes = f.warnings
 	r.existing, r.rebuilds = false, true
 	e := r.withoutRebuild(t, q)
 	e.Rebuild = &v
@@ -177,7 +161,7 @@ func (r *request) mayComputeOtherRows(ctx context.Context, q *catalogue.Query) (
 }
 
 // planHandover returns the handover from q to the version built, whose plan is next, and what it would lose. The
-// minor losses get a warning, and need no consent: they reach no sink without a key, or follow from other windows.
+// minor losses get a warning, and need no consent: they reach no sink without a key.
 func (s *Service) planHandover(
 	ctx context.Context, q, built *catalogue.Query, next *plan.Plan,
 ) (h *catalogue.Handover, losses, minor sweep.LossList, _ error) {
@@ -203,7 +187,9 @@ func (s *Service) planHandover(
 	h = handoverBetween(q, built, old, next)
 	h.NewTables = s.tablesHaveChanged(ctx, old) && readsSourceTables(next)
 	s.describeRequest(ctx, q, h)
-	if h.Readers = haveSameEventTimes(q, built) && !(h.NewTables && next.Changes); h.Readers {
+	keepsWatermark := !s.dropsWatermark(q, built, &saved)
+	h.SameTime = h.SameTime && keepsWatermark
+	if h.Readers = keepsWatermark && haveSameEventTimes(q, built) && !(h.NewTables && next.Changes); h.Readers {
 		if h.Except, err = s.exceptedReaders(ctx, q); err != nil {
 			return nil, nil, nil, err
 		}
@@ -233,7 +219,7 @@ func (s *Service) planHandover(
 	rows, periods := seams(old, next, h, &saved)
 	gaps := append(s.gapsInOutput(q, &saved, next, h), rows...)
 	if appends, err := s.feedsAppendingSink(built); appends || err != nil {
-		return h, append(losses, gaps...), periods, err
+		return h, slices.Concat(losses, gaps, otherWindows(old, next, &saved, periods)), nil, err
 	}
 	return h, losses, append(gaps, periods...), nil
 }
@@ -272,15 +258,6 @@ func (s *Service) gapsInOutput(
 	return losses
 }
 
-// checkLosses returns an error if a handover of q has losses that the caller has not accepted.
-func checkLosses(q *catalogue.Query, h *catalogue.Handover, losses sweep.LossList) error {
-	if len(losses) == 0 || h.AllowLoss {
-		return nil
-	}
-	return fault.New(fault.Conflict, "rows_lost", "replacing query %q would lose or repeat rows: %s; to replace it "+
-		"anyway, add %s", q.Name, strings.Join(losses.Texts(), "; "), howto.AllowLoss).With("losses", losses.Texts())
-}
-
 // handoverObstacle says why no version can take over from q, or returns "".
 func (s *Service) handoverObstacle(q *catalogue.Query) (string, error) {
 	if q.Unreadable != nil {
@@ -295,11 +272,26 @@ func (s *Service) handoverObstacle(q *catalogue.Query) (string, error) {
 
 // adviceOnObstacle says what to do about the result of handoverObstacle.
 func (s *Service) adviceOnObstacle(q *catalogue.Query) string {
-	followsWriter := q.Rebuild != nil && q.Rebuild.Handover != nil && !s.statuses.HasFailed(q.Rebuild)
-	if followsWriter || s.rebuilder.replacedWriter(q) != nil {
+	if s.followsReplacement(q) {
 		return "try again when " + howto.ShowQuery.For(q.Name) + " no longer shows a rebuild"
 	}
 	return howto.RebuildWithSpec.For(q.Name) + " computes all rows again"
+}
+
+// followsReplacement reports whether q is being handed over, or is about to be, after a query that it reads.
+func (s *Service) followsReplacement(q *catalogue.Query) bool {
+	return q.Rebuild != nil && q.Rebuild.Handover != nil && !s.statuses.HasFailed(q.Rebuild) ||
+		s.rebuilder.replacedWriter(q) != nil
+}
+
+func errNotMoved(name, node string) error {
+	return fault.New(fault.Invalid, "invalid_parameter", "a query is changed on its present node: %s moves it",
+		howto.MoveQuery.For(name, node)).With("parameter", "node")
+}
+
+func errSwitching(q *catalogue.Query) error {
+	return errNotReplaceable(q, "its last rebuild is still switching to the new version: try again when "+
+		howto.ShowQuery.For(q.Name)+" no longer shows a rebuild")
 }
 
 func errNotReplaceable(q *catalogue.Query, why string) error {
@@ -374,6 +366,17 @@ func haveSameEventTimes(q, built *catalogue.Query) (shared bool) {
 	return shared
 }
 
+// dropsWatermark reports whether a record from the future has moved the watermark of q, and built has another limit for
+// such records. With that watermark, built would find all further records late.
+func (s *Service) dropsWatermark(q, built *catalogue.Query, saved *checkpoint.Checkpoint) bool {
+	hasOtherLimit := func(source *spec.Source) bool {
+		return slices.ContainsFunc(q.Parsed.Topics(), func(old *spec.Source) bool {
+			return old.Topic == source.Topic && old.MaxAhead != source.MaxAhead
+		})
+	}
+	return saved.ClosedBefore(0) > s.clock.Now().UnixMilli() && slices.ContainsFunc(built.Parsed.Topics(), hasOtherLimit)
+}
+
 func eventTimeOf(s *spec.Source) string {
 	if s.EventTime == nil {
 		return ""
@@ -391,12 +394,12 @@ func (s *Service) describeRequest(ctx context.Context, q *catalogue.Query, h *ca
 	}
 }
 
-// addHandoverIfNeeded gives v, the new version of q with the plan next, a handover if a plain rebuild would be refused
-// because it repeats rows in a sink, and a handover loses nothing. Consent asks for a plain rebuild of the changed
-// query. A dependent keeps its handover, because the consent may be meant for another one.
+// addHandoverIfNeeded gives v, the new version of the dependent q with the plan next, a handover if a plain rebuild
+// would be refused because it repeats rows in a sink, and a handover loses nothing. That is so with consent too, which
+// may be meant for another dependent.
 func (c *cascade) addHandoverIfNeeded(q *catalogue.Query, v *catalogue.Version, next *plan.Plan) error {
 	built := q.WithVersion(*v, catalogue.Building)
-	if q == c.root && loss.Allowed(c.ctx) || c.change.Erase != nil || !c.losses.Repeats(q, built) || c.isSwitching(q) {
+	if c.change.Erase != nil || !c.losses.Repeats(q, built) || c.isSwitching(q) {
 		return nil
 	}
 	if err := c.require(c.ctx, feature.Edits); fault.CodeOf(err) == "not_ready" {
@@ -409,7 +412,6 @@ func (c *cascade) addHandoverIfNeeded(q *catalogue.Query, v *catalogue.Version, 
 		return nil
 	}
 	if err != nil || len(losses) > 0 {
-		c.rootReplaceable = c.rootReplaceable || q == c.root && len(c.losses.WithReaders(q, built).Lost()) == 0
 		return err
 	}
 	v.Handover = h

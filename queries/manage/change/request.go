@@ -13,15 +13,39 @@ import (
 	"leat/queries/stored/catalogue"
 )
 
-// Method is the way in which a query gets a new spec. Its values are those of the HTTP parameter "state".
+// Method is the way in which a query gets a new spec.
 type Method string
 
 // The methods.
 const (
-	ByEdit    Method = "keep"
+	// Cheapest edits the query if that gives the rows of a fresh run, and otherwise replaces it; see choose.go.
+	Cheapest  Method = ""
+	ByEdit    Method = "edit"
 	ByReplace Method = "replace"
 	ByRebuild Method = "rebuild"
+	// Unchanged is only a result: the query already has the spec.
+	Unchanged Method = "none"
 )
+
+// Action returns the name of a change for the audit log. A change that has no method counts as a replacement.
+func (m Method) Action() string {
+	if m == ByEdit || m == ByRebuild {
+		return string(m)
+	}
+	return string(ByReplace)
+}
+
+// Changed is the result of a change.
+type Changed struct {
+	Name string
+	// Method is the one that has been used, or that is still in progress. After an error, it is the one that was tried.
+	Method   Method
+	Warnings spec.Warnings
+	Existing bool // the query already had the spec, or was already being computed with it
+}
+
+// Rebuilding reports whether a new version is being computed.
+func (c Changed) Rebuilding() bool { return c.Method == ByReplace || c.Method == ByRebuild }
 
 // request is a new spec for an existing query. A change and its dry run take the same steps, but the dry run registers
 // no schema and discards the transaction.
@@ -51,22 +75,41 @@ type outcome struct {
 	pending  *pendingEdit        // may be nil
 }
 
-// change makes a request, and returns the results of Edit, Rebuild or Replace.
-func (s *Service) change(
-	ctx context.Context, how Method, body []byte,
-) (name string, warnings spec.Warnings, existing bool, err error) {
+// Change gives the query that is named in body that spec. Edit, Replace and Rebuild describe their methods. Cheapest
+// has the errors of Replace, and Conflict "has_dependents" if a query or a view would break.
+func (s *Service) Change(ctx context.Context, how Method, body []byte) (Changed, error) {
+	if how == Cheapest {
+		return s.changeCheaply(ctx, body)
+	}
 	r := &request{Service: s, how: how, body: body}
-	if err = r.compile(ctx); err == nil && r.plan != nil {
+	err := r.compile(ctx)
+	if err == nil && r.plan != nil {
 		err = r.run(ctx)
 	}
 	if err != nil {
-		return "", nil, false, err
+		return Changed{Method: how}, err
 	}
 	if how == ByEdit && !r.existing {
 		s.openSinks(ctx, r.plan)
 		r.notes = append(r.notes, s.awaitEdit(ctx, r.pending)...)
 	}
-	return r.name, append(r.warnings, r.notes...), r.existing, nil
+	return Changed{r.name, r.method(), append(r.warnings, r.notes...), r.existing}, nil
+}
+
+// change returns the results of Change as those of Create.
+func (s *Service) change(
+	ctx context.Context, how Method, body []byte,
+) (name string, warnings spec.Warnings, existing bool, err error) {
+	c, err := s.Change(ctx, how, body)
+	return c.Name, c.Warnings, c.Existing, err
+}
+
+// method returns the method that a finished request has used.
+func (r *request) method() Method {
+	if r.rebuilds || r.how == ByEdit && !r.existing {
+		return r.how
+	}
+	return Unchanged
 }
 
 // compile compiles the spec. It leaves r.plan nil if it has finished the request, because the query already has the
@@ -99,22 +142,22 @@ func (r *request) compile(ctx context.Context) (err error) {
 
 // run makes the transaction of a compiled request.
 func (r *request) run(ctx context.Context) error {
-	verb, prepare := "edit", r.prepareEdit
+	prepare := r.prepareEdit
 	switch r.how {
 	case ByRebuild:
-		verb, prepare = "rebuild", r.prepareRebuild
+		prepare = r.prepareRebuild
 	case ByReplace:
-		if err := r.checkReplace(ctx); err != nil {
+		if err := r.checkReplace(ctx, r.name); err != nil {
 			return err
 		}
-		verb, prepare = "replace", r.prepareReplace
+		prepare = r.prepareReplace
 	}
 	attempt := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (done bool, err error) {
 		r.outcome = outcome{}
 		return prepare(ctx, t, ids, q)
 	}
 	if !r.dryRun {
-		return r.catalogue.Alter(ctx, verb, r.name, attempt)
+		return r.catalogue.Alter(ctx, string(r.how), r.name, attempt)
 	}
 	q, err := r.catalogue.Find(r.name)
 	if err == nil {

@@ -46,7 +46,7 @@ func (r *request) handleResend(
 	var outcome string
 	err = r.transact(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		q, err := r.catalogue.Find(name)
-		existing, outcome = false, ""
+		existing, outcome, r.rebuilds = false, "", false
 		if err != nil {
 			return true, nil
 		}
@@ -56,6 +56,7 @@ func (r *request) handleResend(
 		case !existing || call == resendCreate:
 			return true, nil
 		case builds:
+			r.rebuilds = true
 			return putText(t, q, body)
 		case q.Rebuild == nil && call == resendRebuild && fault.Retryable(refusal):
 			return true, refusal

@@ -26,7 +26,7 @@ func seams(old, next *plan.Plan, h *catalogue.Handover, saved *checkpoint.Checkp
 	}
 	before, after := old.Release(), next.Release()
 	if before.AtWatermark && after.AtWatermark && !h.SameTime {
-		return sweep.LossList{sweep.Repetition("the event time changes, so " + seamReaders +
+		return sweep.LossList{sweep.Repetition("the event time or its watermark changes, so " + seamReaders +
 			" may miss the latest records or get them twice")}, nil
 	}
 	if h.SameTime && saved.Advanced != nil {
@@ -61,6 +61,15 @@ func windowSeams(old, next *plan.Plan, watermark dataflow.Time) (losses sweep.Lo
 		}
 	}
 	return losses
+}
+
+// otherWindows returns what a sink without a key loses through a change of windows. periods is a result of seams, and
+// is empty if the watermark is at the end of an old and of a new window. But it can move before the takeover.
+func otherWindows(old, next *plan.Plan, saved *checkpoint.Checkpoint, periods sweep.LossList) sweep.LossList {
+	if periods != nil || saved.Rows.In == 0 || saved.HasEnded() || next.Seams(old, 0) == nil {
+		return periods
+	}
+	return sweep.LossList{{Text: "the windows change, so " + seamReaders + " may skip a period or get it twice"}}
 }
 
 func timeText(t dataflow.Time) string { return time.UnixMilli(int64(t)).UTC().Format(time.RFC3339Nano) }

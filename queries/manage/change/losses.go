@@ -1,0 +1,71 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/internal/loss"
+	"leat/queries/plan"
+	"leat/queries/results/sweep"
+	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
+)
+
+// forfeit is what the users of a query lose when it is computed again. All calls that compute a query again find that
+// out with planReplacement or planRebuild, and pass it to check before they store anything.
+type forfeit struct {
+	action   string         // the subject of a refusal
+	losses   sweep.LossList // these need consent
+	minor    sweep.LossList // these do not
+	warnings spec.Warnings  // about both, and about other effects, for a change that is made
+}
+
+// check returns the error of loss.Check. remedy may be "".
+func (f forfeit) check(ctx context.Context, remedy string) error {
+	_, err := loss.Check(ctx, loss.Damage{Action: f.action, Losses: f.losses.Texts(), Remedy: remedy})
+	return err
+}
+
+func (f forfeit) all() sweep.LossList { return slices.Concat(f.losses, f.minor) }
+
+// planReplacement gives v, a new version of q with the plan next, its handover.
+func (s *Service) planReplacement(
+	ctx context.Context, q *catalogue.Query, v *catalogue.Version, next *plan.Plan,
+) (f forfeit, err error) {
+	f.action = fmt.Sprintf("replacing query %q", q.Name)
+	if v.Handover, f.losses, f.minor, err = s.planHandover(ctx, q, q.WithVersion(*v, catalogue.Building), next); err != nil {
+		return f, err
+	}
+	rebuilt, err := s.rebuiltDependents(q, v.Handover)
+	f.minor = append(rebuilt, f.minor...)
+	built := q.WithVersion(*v, catalogue.Building)
+	f.warnings = slices.Concat(f.all().Warnings(q.Name), s.typeWarnings(ctx, q, next), keptKeysWarning(q, built),
+		tableKeyWarning(q, built))
+	if next.HasAlarm() {
+		f.warnings = append(f.warnings, alarmsRecomputed)
+	}
+	if next.HasLookup() && !next.IsStateless() {
+		f.warnings = append(f.warnings, lookupsRepeated)
+	}
+	return f, err
+}
+
+// planRebuild returns what is lost if built, whose plan is next, follows the current version of q without a handover.
+func (s *Service) planRebuild(ctx context.Context, q, built *catalogue.Query, next *plan.Plan) forfeit {
+	bySchemas := s.compiler.lossesBySchemas(ctx, q, next)
+	f := forfeit{
+		action:   fmt.Sprintf("rebuilding query %q", q.Name),
+		losses:   append(s.losses.WithReaders(q, built), bySchemas...),
+		warnings: slices.Concat(s.losses.Warnings(q, built), bySchemas.Warnings(q.Name), s.typeWarnings(ctx, q, next)),
+	}
+	if q.Paused {
+		f.warnings = append(f.warnings, "the query is paused, so the rebuild waits until it is resumed")
+	}
+	return f
+}
+
+// planRestart returns what is lost if q starts over.
+func (s *Service) planRestart(q *catalogue.Query) forfeit {
+	return forfeit{action: fmt.Sprintf("restarting query %q", q.Name), losses: s.losses.WithReaders(q, q)}
+}
