@@ -43,8 +43,8 @@ func (m *mirror) stopWarning() string {
 	}
 	if m.Stop.Tombstones {
 		return fmt.Sprintf("topic %s has stopped: %s. To copy it again, remove it from the source, add it, and restart "+
-			"its queries with %s. To continue with keys that may have been deleted, use %s with %s", m.remote, m.Stop.Reason,
-			howto.RestartQuery.For(howto.Placeholder), resume, howto.AllowLoss)
+			"its queries with %s and %s. To continue with keys that may have been deleted, use %s with %[4]s", m.remote,
+			m.Stop.Reason, howto.RestartQuery.For(howto.Placeholder), howto.AllowLoss, resume)
 	}
 	if strings.HasPrefix(m.Stop.Reason, clusterChanged) {
 		return fmt.Sprintf("topic %s has stopped: %s. Correct --kafka on all nodes and use %s, or append the whole topic "+

@@ -116,7 +116,8 @@ func SourceCause(name string, p *source.Progress, now time.Time) Wait {
 	switch {
 	case p.State == source.Deleting:
 		return Wait{staleDeleting, subject + " is being deleted, or has been", `create the source again and run ` +
-			howto.RestartQuery.For(howto.Placeholder) + ` for the queries that read it, or delete these queries`}
+			howto.RestartQuery.For(howto.Placeholder) + " with " + howto.AllowLoss +
+			` for the queries that read it, or delete these queries`}
 	case p.State == source.Paused:
 		return Wait{staleSourcePaused, subject + " is paused", "run " + howto.ResumeSource.For(name)}
 	case p.State == source.Retrying:

@@ -17,11 +17,11 @@ func skipWarning(query string, s *SinkStatus) string {
 	}
 	if needsRefusedVersion(s) {
 		return text + fmt.Sprintf("; to write such rows, let the subject accept that version (the compatibility level "+
-			"NONE allows any change, but its consumers have to read both types), and run %s, which writes all rows again",
-			howto.RestartQuery.For(query))
+			"NONE allows any change, but its consumers have to read both types), and run %s with %s, which writes all "+
+			"rows again", howto.RestartQuery.For(query), howto.AllowLoss)
 	}
-	return text + fmt.Sprintf(`; to write them again, correct the query with %s, or correct the target and run %s`,
-		howto.RebuildQuery.For(query), howto.RestartQuery.For(query))
+	return text + fmt.Sprintf("; to write all rows again, correct the query with %s, or correct the target and run %s, "+
+		"each with %s", howto.RebuildQuery.For(query), howto.RestartQuery.For(query), howto.AllowLoss)
 }
 
 // needsRefusedVersion reports whether the last skipped row needs a schema that the registry has refused.

@@ -178,8 +178,8 @@ func (t *writer) present() (bus.Topic, error) {
 	topic, ok := t.Logs.Topic(t.saved.Topic)
 	if !ok {
 		return topic, fault.New(fault.NotFound, spec.CodeUnknownTopic, "topic %q, which the %s are written to, was deleted: "+
-			"%s starts the query over and creates the topic again",
-			t.saved.Topic, t.Sink.Rows(), howto.RestartQuery.For(t.Name))
+			"%s with %s starts the query over and creates the topic again",
+			t.saved.Topic, t.Sink.Rows(), howto.RestartQuery.For(t.Name), howto.AllowLoss)
 	}
 	return topic, nil
 }

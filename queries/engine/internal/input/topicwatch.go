@@ -142,8 +142,8 @@ func (g *TopicWatch) CheckReplaced() error {
 				return errDeletedMeanwhile(topic.Name)
 			}
 			return fault.New(fault.NotFound, "unknown_topic",
-				"source topic %q was deleted and created again: %s starts the query over with the new topic",
-				topic.Name, howto.RestartQuery.For(p.Name))
+				"source topic %q was deleted and created again: %s with %s starts the query over with the new topic",
+				topic.Name, howto.RestartQuery.For(p.Name), howto.AllowLoss)
 		}
 	}
 	return nil
