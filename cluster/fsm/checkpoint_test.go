@@ -107,6 +107,32 @@ func TestTrimDuringACheckpoint(t *testing.T) {
 	}
 }
 
+// TestTrimThatEndsASegment: a negative trim deletes nothing, also if it is repeated, but a later trim to its place
+// frees all space before it.
+func TestTrimThatEndsASegment(t *testing.T) {
+	t.Parallel()
+	m, fed := openWithSmallSegments(t, log.OS())
+	id := state.PartitionID{Topic: 1}
+	trim := func(first log.Offset) {
+		fed.feed(1, entryOf((&proposal.Txn{Trims: []state.Trim{{ID: id, First: first}}}).Encode(nil)))
+	}
+	fed.feed(1, entryOf(proposal.EncodeOpen(nil, id.Topic, []int32{0})))
+	trim(-1)
+	fed.feed(1, entryOf(appendOf(0, strings.Repeat("x", 1000))))
+	trim(-1)
+	trim(-1)
+	fed.feed(1, entryOf(appendOf(0, "kept")))
+	p := m.store.logs[id]
+	if p.First() != 0 || p.Next() != 2 {
+		t.Fatalf("the partition has the offsets %d to %d", p.First(), p.Next())
+	}
+	trim(1)
+	must(t, m.Sync())
+	if p.SizeBytes() > 500 {
+		t.Errorf("%d bytes are on the disk", p.SizeBytes())
+	}
+}
+
 // removals is a file system that calls a function before it removes a file.
 type removals struct {
 	log.FS

@@ -135,6 +135,9 @@ func (a *applier) transact(index uint64, c *proposal.Txn) (code proposal.Code, b
 	})
 	a.expireLateSummaries(c.Puts)
 	for _, trim := range c.Trims {
+		if trim.First < 0 {
+			a.endSegment(index, trim.ID)
+		}
 		body = wire.AppendUint(body, a.trim(trim))
 	}
 	return proposal.OK, body, nil
@@ -176,6 +179,18 @@ func (a *applier) delete(key string) uint64 {
 	delete(a.store.history.cuts, key)
 	a.doLocked(state.Delete{Key: key, Version: version})
 	return version
+}
+
+// endSegment begins a new segment in a partition, unless the present one is empty or the entry is being applied again.
+// Replicas need not agree on their segments, so release 0.8 may ignore the request.
+func (a *applier) endSegment(index uint64, id state.PartitionID) {
+	p := a.store.logs[id]
+	if p == nil {
+		return
+	}
+	if end := p.End(); end.Next > end.Segment && end.RaftIndex < log.RaftIndex(index) {
+		_ = p.Seal() // if the partition has failed, the next append reports it
+	}
 }
 
 // trim moves a partition's first offset forward and returns by how much. The proposer has checked that the new offset

@@ -271,7 +271,7 @@ func IsFenced(err error) bool {
 type Trim struct {
 	Topic     string
 	Partition int32
-	Before    log.Offset
+	Before    log.Offset // if negative, a new segment begins instead, so that a later trim to there frees all space
 }
 
 // TxnResult is what an applied transaction produced: the base offset of each append, also of those in Copy, the version

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/internal/epochstore"
 	"leat/queries/engine/internal/input"
+	"leat/queries/output"
 	"leat/queries/stored/checkpoint"
 	"leat/queries/stored/moments"
 )
@@ -292,13 +294,24 @@ func (j *Job) takeOver(ctx context.Context) error {
 	default:
 		next.WholeFrom, next.WholeMs, next.WholeTables = *next.Whole, h.old.WholeMs, j.alignment.tables
 	}
-	if err := j.store.Commit(ctx, next, bus.Txn{}); err != nil {
+	if err := j.store.Commit(ctx, next, endSegments(j.store.ID, ends)); err != nil {
 		return err
 	}
 	for _, r := range j.flow.sources.Readers {
 		r.Handover = nil
 	}
 	return nil
+}
+
+// endSegments returns a transaction that keeps later rows out of the segments of the backfill, whose space can then be
+// freed on its own. ends has the end of each log of the version.
+func endSegments(id string, ends map[output.Log]log.Offset) (t bus.Txn) {
+	for _, of := range slices.Sorted(maps.Keys(ends)) {
+		if ends[of] > 0 {
+			t.Trims = append(t.Trims, bus.Trim{Topic: of.Topic(id), Before: -1})
+		}
+	}
+	return t
 }
 
 // followPredecessor takes the next step of the handover, after the readers have reached their limits.
