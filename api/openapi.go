@@ -184,7 +184,7 @@ func parameterSchema(r *route, name string) schema {
 		return schema{"type": "integer"}
 	case "timing", "time", "envelope", "follow", "mark", "watch", "stale", "deleted", "deletedOnly", "permanent",
 		"normalize", "latestOnly", "fetchMaxId", "verbose", "defaultToGlobal", "force", "repartition", "keep_slot",
-		"await_sources", "gc", "decode", "ignore_unknown":
+		"await_sources", "gc", "decode", "ignore_unknown", "recomputed":
 		return schema{"type": "string", "enum": []any{"0", "1", "false", "true"}}
 	}
 	if list := words[name]; list != nil && !schemas.Owns(transport.Pattern(r.path)) { // the registry ignores others

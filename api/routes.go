@@ -234,7 +234,7 @@ func routeTable(h handlers) []route {
 			"How a query runs."},
 		{"GET", "/queries/:query/history", access.Query, nil, answers(h.queries.History),
 			"What a query has read and written over the last hour."},
-		{"GET", "/queries/:query/results", access.Query, append([]string{"follow", "mark"}, paging...),
+		{"GET", "/queries/:query/results", access.Query, append([]string{"follow", "mark", "recomputed"}, paging...),
 			sends[queries.Rows](h.queries.Results).or(events).orEmpty(
 				"An EventSource that connects again has all rows."),
 			"Read or follow the rows of a query."},

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -359,6 +360,7 @@ type Rows struct {
 	Warnings []string // which rows the results lack, because they were late or had errors
 	Stale    *Stale   // nil unless newer rows may be missing
 	PastEnd  int64    // how far the offset is beyond the end of the log, as after a restart of the query
+	Version  string   // of the query, for Queries.Recomputed; offsets are valid only within one version
 }
 
 // Rows returns rows from one of the query's logs, beginning at an offset: at most limit, or all existing rows if limit
@@ -372,6 +374,27 @@ func (q Queries) Rows(ctx context.Context, name, log string, offset int64, limit
 func (q Queries) Changes(ctx context.Context, name string, offset int64, limit int) (Rows, error) {
 	return q.rows(ctx, Path("queries", name, Results), url.Values{"mark": {"1"}}, offset, limit)
 }
+
+// Recomputed is like Rows for the results of the present spec alone, including those that a replacement has recomputed.
+// They have offsets of their own, from 0 on. With mark, changes have the members that Changes describes.
+//
+// Unless version is "", the call fails with ErrReplaced if the query has another Rows.Version.
+func (q Queries) Recomputed(
+	ctx context.Context, name, version string, mark bool, offset int64, limit int,
+) (Rows, error) {
+	query := url.Values{"recomputed": {"1"}}
+	if mark {
+		query.Set("mark", "1")
+	}
+	rows, err := q.rows(ctx, Path("queries", name, Results), query, offset, limit)
+	if err == nil && version != "" && rows.Version != version {
+		return Rows{}, ErrReplaced
+	}
+	return rows, err
+}
+
+// ErrReplaced means that the pages of Queries.Recomputed would come from different versions of a query.
+var ErrReplaced = errors.New("the query was replaced while its rows were being read: read them again")
 
 func (q Queries) rows(ctx context.Context, path string, query url.Values, offset int64, limit int) (Rows, error) {
 	all := Rows{Rows: []json.RawMessage{}, Next: offset}
@@ -388,13 +411,17 @@ func (q Queries) rows(ctx context.Context, path string, query url.Values, offset
 			Changes  bool
 			Stale    *Stale
 			Warnings []string
+			Version  string
 		}](ctx, q.client, path, query)
 		if err != nil {
 			return all, err
 		}
+		if all.Version != "" && page.Version != all.Version {
+			return all, ErrReplaced
+		}
 		all.Rows = append(all.Rows, page.Rows...)
 		all.Next, all.Complete, all.Skipped = page.Next, page.Complete, all.Skipped+page.Skipped
-		all.Changes, all.Warnings, all.Stale = page.Changes, page.Warnings, page.Stale
+		all.Changes, all.Warnings, all.Stale, all.Version = page.Changes, page.Warnings, page.Stale, page.Version
 		if len(all.Rows) == 0 {
 			all.NoRows, all.PastEnd = page.NoRows, page.PastEnd
 		}

@@ -52,23 +52,33 @@ func (h *Handler) Results(req *transport.Request) error {
 		return err
 	}
 	mark, err := req.Params.Flag("mark")
+	if err != nil {
+		return err
+	}
+	of := output.Results
+	recomputed, err := req.Params.Flag("recomputed")
 	switch {
 	case err != nil:
 		return err
 	case follow && mark:
 		return httperror.InvalidParameter("mark",
 			"cannot be combined with follow=1; follow the view to get changes with their keys")
+	case follow && recomputed:
+		return httperror.InvalidParameter("recomputed",
+			"cannot be combined with follow=1, because its offsets begin again with each replacement")
 	case follow:
 		return h.follow(req)
+	case recomputed:
+		of = results.Recomputed
 	}
-	a, rows, err := h.rows(req, output.Results)
+	a, rows, err := h.rows(req, of)
 	if err != nil {
 		return err
 	}
 	if mark {
 		rows.Mark() // a has the same slice
 	}
-	a.Complete, a.Changes = &rows.Complete, rows.Changes
+	a.Complete, a.Changes, a.Version = &rows.Complete, rows.Changes, rows.Version
 	name, _ := queryName(req) // h.rows has checked it
 	a.Warnings = h.warnings(req, name)
 	if a.PastEnd > 0 {
@@ -88,6 +98,8 @@ type Rows struct {
 	Skipped  int64             `json:"skipped,omitempty"`  // rows before the first one that have been deleted
 	Complete *bool             `json:"complete,omitempty"` // results only: a bounded run has ended
 	Changes  bool              `json:"changes,omitempty"`  // results only: rows may replace or withdraw earlier ones
+	// Version is present with recomputed=1. If it differs between two pages, their offsets do not belong together.
+	Version string `json:"version,omitempty"`
 	// PastEnd is how far the offset is beyond the end of the log: the number of future rows that the reader would skip.
 	PastEnd int64 `json:"past_end,omitempty"`
 	// Truncated is true if the page has fewer rows than the limit, although more follow at next_offset.

@@ -96,7 +96,8 @@ type Statuses interface {
 // Logs reads the results, late rows and dead letters of queries, see fetch.Fetcher.
 type Logs interface {
 	// Rows returns at most limit results, late rows or dead letters from offset on, and none if offset is at or past the
-	// end. It returns fewer if the rows are large, or if meter has no memory to spare.
+	// end. It returns fewer if the rows are large, or if meter has no memory to spare. Here and in End, of may be
+	// results.Recomputed.
 	Rows(name string, of output.Log, offset log.Offset, limit int, meter memory.Meter) (results.Rows, error)
 	// CatchUp returns when this node has all rows of a query that were committed before the call.
 	CatchUp(ctx context.Context, name string) error

@@ -38,6 +38,8 @@ type Rows struct {
 	// Run identifies the run of the query. After a restart it changes and rows count from 0
 	// again.
 	Run string
+	// Version is the ID of the version whose log has the rows. It is set only for Recomputed.
+	Version string
 	// Stopped is the error with which the query has failed, or nil.
 	Stopped error
 }

@@ -27,6 +27,26 @@ type rowRange struct {
 	offset int64
 	limit  int  // the maximum number of rows to print; 0 if there is no limit
 	given  bool // whether the --limit flag was set
+	// recomputed selects the results of the present spec alone, see client.Queries.Recomputed.
+	recomputed bool
+}
+
+// pages returns a function that reads one of a query's outputs. With mark, changes have _op, _offset and _key.
+func (r rowRange) pages(
+	ctx context.Context, queries client.Queries, query, log string, mark bool,
+) func(offset int64, limit int) (client.Rows, error) {
+	version := ""
+	return func(offset int64, limit int) (client.Rows, error) {
+		switch {
+		case r.recomputed:
+			page, err := queries.Recomputed(ctx, query, version, mark, offset, limit)
+			version = page.Version
+			return page, err
+		case mark:
+			return queries.Changes(ctx, query, offset, limit)
+		}
+		return queries.Rows(ctx, query, log, offset, limit)
+	}
 }
 
 func (r *rowRange) flags(c *cobra.Command) {
@@ -63,7 +83,7 @@ func newRowCommand(s *cli.Session, use, log, short, example string,
 // print prints the range of rows from one of a query's outputs. log selects results, late rows or dead letters.
 func (r rowRange) print(ctx context.Context, s *cli.Session, queries client.Queries, query, log string,
 	draw func([]json.RawMessage) (*output.Table, error)) error {
-	page, err := queries.Rows(ctx, query, log, r.offset, r.limit)
+	page, err := r.pages(ctx, queries, query, log, false)(r.offset, r.limit)
 	if err != nil {
 		return err
 	}
@@ -123,7 +143,7 @@ func (r rowRange) noteOnTable(ctx context.Context, s *cli.Session, queries clien
 		return
 	}
 	r.noteRebuild(s, &status)
-	if status.Changes && r.offset <= status.ResultsFrom {
+	if status.Changes && (r.offset == 0 || !r.recomputed && r.offset <= status.ResultsFrom) {
 		fmt.Fprintf(s.Err, "leat: these are changes, and later rows replace earlier ones; \"leat query view %s\" "+
 			"prints the latest\n", query)
 	}
@@ -131,7 +151,7 @@ func (r rowRange) noteOnTable(ctx context.Context, s *cli.Session, queries clien
 
 // noteRebuild warns if the range begins with rows from before the last rebuild.
 func (r rowRange) noteRebuild(s *cli.Session, status *client.Query) {
-	if r.offset < status.ResultsFrom {
+	if r.offset < status.ResultsFrom && !r.recomputed {
 		fmt.Fprintf(s.Err, "leat: the rows before offset %d are from before the last rebuild; "+
 			"\"--offset %[1]d\" prints only the new ones\n", status.ResultsFrom)
 	}
@@ -178,6 +198,9 @@ current rows, use "leat query view".`,
 			if open && (follow || to != "" || r.offset != 0) {
 				return cli.Usagef("--open does not go with --follow, --to or --offset")
 			}
+			if r.recomputed && (open || follow) {
+				return cli.Usagef("--recomputed does not go with --open or --follow")
+			}
 			if open {
 				return r.printOpen(cmd.Context(), s, c.Queries(), args[0])
 			}
@@ -202,6 +225,8 @@ current rows, use "leat query view".`,
 	r.flags(c)
 	c.Flags().BoolVar(&follow, "follow", false, "print rows as they come, until the query is complete; no limit by default")
 	c.Flags().BoolVar(&open, "open", false, "print what the windows that have not closed yet contain so far")
+	c.Flags().BoolVar(&r.recomputed, "recomputed", false,
+		"print the rows of the present spec alone, with those that a replacement has recomputed")
 	c.Flags().StringVar(&to, "to", "", "file to write the rows to: .parquet, .avro, .ndjson, .csv or .tsv; no limit by default")
 	cli.SingleValued(c.Flags(), "to")
 	return c

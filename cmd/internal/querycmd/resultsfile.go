@@ -29,11 +29,8 @@ func (r rowRange) writeTo(ctx context.Context, s *cli.Session, queries client.Qu
 	if err != nil {
 		return err
 	}
-	read := func(offset int64, limit int) (client.Rows, error) {
-		return queries.Rows(ctx, query, client.Results, offset, limit)
-	}
+	read := r.pages(ctx, queries, query, client.Results, status.Changes)
 	if status.Changes {
-		read = func(offset int64, limit int) (client.Rows, error) { return queries.Changes(ctx, query, offset, limit) }
 		for i := 0; row != nil && i < len(row.Fields); i++ {
 			row.Fields[i].Name = queryoutput.NameBesideMarks(row.Fields[i].Name, true)
 		}

@@ -81,6 +81,8 @@ type Status struct {
 	// ResultsFrom is the offset of the first result of the current version, if a rebuild has replaced an earlier
 	// version.
 	ResultsFrom log.Offset `json:"results_from,omitempty"`
+	// Version identifies the current version, once a replacement or a rebuild has followed the first one.
+	Version string `json:"version,omitempty"`
 	// CountsSince has the fields whose aggregates were added by an edit, with the time of that edit in milliseconds. They
 	// lack the records that the query had processed until then.
 	CountsSince map[string]int64 `json:"counts_since_ms,omitempty"`
@@ -448,6 +450,9 @@ func (sr *Reader) addVersions(s *Status, q *catalogue.Query, withAges bool) erro
 		return err
 	}
 	s.ResultsFrom = parts.Last().Base + parts.Last().From
+	if q.Run != "" {
+		s.Version = q.ID
+	}
 	replacing := q.Rebuild
 	// If the previous version is still writing results, report the current version as a rebuild in progress.
 	if parts.Last().Topic != output.Results.Topic(q.ID) {

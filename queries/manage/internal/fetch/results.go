@@ -34,7 +34,8 @@ type Fetcher struct{ config Config }
 // New returns a Fetcher.
 func New(c Config) *Fetcher { return &Fetcher{config: c} }
 
-// Rows returns rows of a query's results, late rows or dead letters. They count in meter, see results.ReadLog.
+// Rows returns rows of a query's results, late rows or dead letters, or of results.Recomputed. They count in meter, see
+// results.ReadLog.
 func (f *Fetcher) Rows(
 	name string, of output.Log, offset log.Offset, limit int, meter memory.Meter,
 ) (results.Rows, error) {
@@ -48,7 +49,7 @@ func (f *Fetcher) Rows(
 	if err != nil {
 		return results.Rows{}, err
 	}
-	parts, err := results.PartsOf(f.config.Docs, q, of)
+	parts, stored, err := f.partsOf(q, of)
 	if err != nil {
 		return results.Rows{}, err
 	}
@@ -56,7 +57,10 @@ func (f *Fetcher) Rows(
 	if err != nil {
 		return rows, err
 	}
-	rows.Run, rows.Changes = cmp.Or(q.Run, q.ID), s.Changes && of == output.Results
+	rows.Run, rows.Changes = cmp.Or(q.Run, q.ID), s.Changes && stored == output.Results
+	if of == results.Recomputed {
+		rows.Version = q.ID
+	}
 	if len(rows.Rows) == 0 {
 		rows.PastEnd = f.pastEnd(parts.Last(), offset)
 	}
@@ -71,8 +75,8 @@ func (f *Fetcher) Rows(
 	}
 	if s.State == runner.StateCompleted {
 		last := parts.Last()
-		p, err := f.config.Topics.Partition(of.Topic(q.ID), 0)
-		rows.Complete = last.Topic == of.Topic(q.ID) && (err != nil || rows.Next >= last.Base+p.Next)
+		p, err := f.config.Topics.Partition(stored.Topic(q.ID), 0)
+		rows.Complete = last.Topic == stored.Topic(q.ID) && (err != nil || rows.Next >= last.Base+p.Next)
 	}
 	return rows, nil
 }
@@ -103,7 +107,7 @@ func (f *Fetcher) End(ctx context.Context, name string, of output.Log) (log.Offs
 	if err != nil {
 		return 0, err
 	}
-	parts, err := results.PartsOf(f.config.Docs, q, of)
+	parts, _, err := f.partsOf(q, of)
 	if err != nil {
 		return 0, err
 	}
