@@ -315,6 +315,20 @@ func (s *Storage) Due(topic string, partition int32, policy bus.Retention) (log.
 	return first, s.shards.ExplainClosed(topic, shard, err)
 }
 
+// BytesFrom returns the size on disk of the records of a partition from an offset on. This node must have a replica.
+func (s *Storage) BytesFrom(topic string, partition int32, from log.Offset) (int64, error) {
+	t, shard, err := s.shards.Locate(topic, partition)
+	if err != nil {
+		return 0, err
+	}
+	p, err := shard.Partition(t, partition)
+	if err != nil {
+		return 0, err
+	}
+	bytes, err := p.BytesFrom(from)
+	return bytes, s.shards.ExplainClosed(topic, shard, err)
+}
+
 // reclaimWhereRead frees the disk space of trimmed records in the replica that serves this node's reads of the shard:
 // the local replica if it is current, otherwise the leader's. The other replicas free the space at their next
 // checkpoint.

@@ -184,7 +184,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	if c.Storage != nil {
 		background.Go(retention.New(retention.Config{
 			Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Storage: c.Storage,
-			Default: c.Results, Logs: m.cleaner.Logs, Views: m.Views, Pins: c.Moments,
+			Default: c.Results, Logs: m.cleaner.Logs, Views: m.Views, Pins: c.Moments, Version: c.Version,
 		}).Run)
 	}
 	background.Go(m.Views.RunViews)
@@ -217,5 +217,5 @@ func (m *Manager) reconcile(ctx context.Context) error {
 	if err := m.cleaner.CleanUp(ctx, list, sequence); err != nil {
 		failed = err
 	}
-	return errors.Join(failed, m.cleaner.CleanUpDiscarded(ctx, list))
+	return errors.Join(failed, m.cleaner.DeleteUnusedLogs(ctx, list))
 }

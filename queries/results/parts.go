@@ -43,7 +43,7 @@ func partsOf(docs bus.DocReader, q *catalogue.Query, of output.Log, withBackfill
 	for _, v := range q.WithEarlier() {
 		var saved checkpoint.Checkpoint
 		if v != q || v.Handover != nil {
-			if saved, _, err = checkpoint.Load(docs, v.Shard, v.ID); err != nil {
+			if saved, err = v.Bounds(docs); err != nil {
 				return nil, err
 			}
 		}

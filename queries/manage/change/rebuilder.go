@@ -17,7 +17,6 @@ import (
 	"leat/queries/sink"
 	"leat/queries/sink/remote"
 	"leat/queries/stored/catalogue"
-	"leat/queries/stored/checkpoint"
 )
 
 // rebuilder advances the rebuilds whose new versions run on this node; rebuild.go lists the phases. When a query has
@@ -97,7 +96,7 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 	ctx, stop := context.WithTimeout(ctx, stepTimeout)
 	defer stop()
 	for i, v := range q.Earlier {
-		saved, _, err := checkpoint.Load(rb.docs, v.Shard, v.ID)
+		saved, err := v.Bounds(rb.docs)
 		if err == nil && saved.Ends == nil {
 			err = rb.retire(ctx, v, q.Earlier[:i+1])
 		}

@@ -1,6 +1,8 @@
 package fakebus
 
 import (
+	"math"
+
 	"leat/log"
 	"leat/log/bus"
 )
@@ -10,6 +12,18 @@ type Storage struct{ bus *Bus }
 
 // Storage returns the storage of the bus.
 func (b *Bus) Storage() *Storage { return &Storage{bus: b} }
+
+// Spare implements retention.Storage.
+func (*Storage) Spare() int64 { return math.MaxInt64 }
+
+// BytesFrom implements retention.Storage.
+func (s *Storage) BytesFrom(topic string, p int32, from log.Offset) (int64, error) {
+	_, part, err := s.bus.partition(topic, p)
+	if err != nil {
+		return 0, err
+	}
+	return part.BytesFrom(from)
+}
 
 // Due implements retention.Storage.
 func (s *Storage) Due(topic string, p int32, keep bus.Retention) (log.Offset, error) {

@@ -46,7 +46,12 @@ func (t *Trimmer) unread(q *catalogue.Query) (from log.Offset, err error) {
 		return 0, err
 	}
 	for _, reader := range readers {
-		for _, v := range reader.Jobs() {
+		jobs := reader.Jobs()
+		w, _ := jobs[len(jobs)-1].Reads.Writer(q.Name, reader.Name)
+		if w != nil && w.ID != q.ID && q.Parsed != nil && q.HasHistory() {
+			return 0, nil // the reader will be computed again from these results, which no view has
+		}
+		for _, v := range jobs {
 			next, err := t.nextOf(v, output.Results.Topic(q.ID))
 			if err != nil {
 				return 0, err

@@ -1,5 +1,5 @@
 // Package retention trims the logs of queries, by the limits of age and size that the user has set. A lack of disk
-// space deletes nothing.
+// space deletes no row that the results show. It also releases what replaced versions no longer need.
 package retention
 
 import (
@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/node/supervisor"
@@ -34,9 +35,13 @@ type Storage interface {
 	// Due returns the offset before which records may be deleted under a policy, by log time; the
 	// first offset if all are kept.
 	Due(topic string, p int32, keep bus.Retention) (log.Offset, error)
+	// BytesFrom returns the size on disk of the records from an offset on.
+	BytesFrom(topic string, p int32, from log.Offset) (int64, error)
+	// Spare returns how many bytes can be added to the disk of this node; MaxInt64 if that is not known.
+	Spare() int64
 }
 
-// Config has what a Trimmer needs. Spaces may be nil if no query writes to a namespace, and so may Pins.
+// Config has what a Trimmer needs. Spaces may be nil if no query writes to a namespace, and so may Pins and Version.
 type Config struct {
 	supervisor.Node
 	Catalogue *catalogue.Catalogue
@@ -46,6 +51,8 @@ type Config struct {
 	Storage   Storage
 	Views     *view.Views
 	Default   bus.Retention // for a query whose spec has none
+	// Version returns the version of the cluster.
+	Version func() feature.Version
 	// Pins has the moments that are pinned for each version, in ascending order.
 	Pins interface{ Pinned(id string) []int64 }
 	// Logs is held during a trim, which may create a topic. Whoever deletes the logs of a query has to hold it too.
@@ -61,11 +68,12 @@ type Config struct {
 type Trimmer struct {
 	Config
 	fences map[string]fence // by ID of the version: the last one after which the catalogue was up to date
+	unused unusedSince
 }
 
 // New returns a trimmer. It does nothing before Run is called.
 func New(c Config) *Trimmer {
-	return &Trimmer{Config: c, fences: map[string]fence{}}
+	return &Trimmer{Config: c, fences: map[string]fence{}, unused: unusedSince{}}
 }
 
 // Run trims until ctx ends.
@@ -86,7 +94,7 @@ func (t *Trimmer) round(ctx context.Context) error {
 		if keep := t.policy(q); keep.TTLMs > 0 || keep.MaxBytes > 0 || q.Parsed.DropLatest != nil {
 			failed = append(failed, t.enforce(ctx, q, keep))
 		}
-		failed = append(failed, t.forgetEarlier(ctx, q))
+		failed = append(failed, t.settleEarlier(ctx, q), t.trimUnused(ctx, q), t.forgetEarlier(ctx, q))
 	}
 	return errors.Join(failed...)
 }
@@ -116,28 +124,45 @@ func Policy(q *catalogue.Query, defaults bus.Retention) bus.Retention {
 // boundedLogs returns the logs of a query that have a retention.
 func boundedLogs() []output.Log { return []output.Log{output.Results, output.Late, output.Dead} }
 
-// enforce trims the logs of all versions of a query to a retention. The limit of bytes applies to their sum.
+// enforce trims the logs of all versions of a query to a retention. The limit of bytes applies to the sum of their
+// visible rows.
 func (t *Trimmer) enforce(ctx context.Context, q *catalogue.Query, keep bus.Retention) error {
 	for _, of := range boundedLogs() {
 		left := keep
 		for _, v := range slices.Backward(q.Versions()) { // an earlier version may use the bytes that later ones leave
 			p, err := t.Topics.Partition(of.Topic(v.ID), 0)
-			due := p.Next
-			if err == nil && t.leadsVersion(v) && (keep.MaxBytes <= 0 || left.MaxBytes > 0) {
-				due, err = t.Storage.Due(of.Topic(v.ID), 0, left)
-			}
 			if err == nil && t.leadsVersion(v) {
-				err = t.trim(ctx, v, of, due)
+				err = t.enforceIn(ctx, v, of, p, left, keep.MaxBytes > 0 && left.MaxBytes <= 0)
+			}
+			if err == nil && v.Role != catalogue.Building && keep.MaxBytes > 0 && len(q.Earlier) > 0 {
+				var bytes int64
+				bytes, err = t.visibleBytes(v, of, p)
+				left.MaxBytes -= bytes
 			}
 			if err != nil && fault.KindOf(err) != fault.NotFound { // NotFound: the log is not open yet, or deleted
 				return fmt.Errorf("trim the %s of query %q: %w", of, q.Name, err)
 			}
-			if v.Role != catalogue.Building && keep.MaxBytes > 0 {
-				left.MaxBytes -= p.Bytes
-			}
 		}
 	}
 	return nil
+}
+
+// enforceIn trims one log of a version, which p describes. isSpent means that later versions have used all bytes.
+func (t *Trimmer) enforceIn(
+	ctx context.Context, v *catalogue.Query, of output.Log, p bus.Partition, left bus.Retention, isSpent bool,
+) error {
+	if isSpent {
+		return t.trim(ctx, v, of, p.Next)
+	}
+	limit, ok := t.limitOf(v, of, left, p)
+	if !ok {
+		return nil
+	}
+	due, err := t.Storage.Due(of.Topic(v.ID), 0, limit)
+	if err != nil {
+		return err
+	}
+	return t.trim(ctx, v, of, due)
 }
 
 // forgetEarlier drops the oldest version of a query if all of its rows have been trimmed.
@@ -149,17 +174,18 @@ func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
 	if q.AwaitsSweep(oldest.ID) { // its view may still have rows
 		return nil
 	}
-	saved, _, err := checkpoint.Load(t.Docs, oldest.Shard, oldest.ID)
+	saved, err := oldest.Bounds(t.Docs)
 	if err != nil || saved.Ends == nil {
 		return err
 	}
 	if next := q.WithEarlier()[1]; next.Handover != nil { // it reads the checkpoint until it has taken over
-		if own, _, err := checkpoint.Load(t.Docs, next.Shard, next.ID); err != nil || next.AwaitsTakeover(&own) {
+		if own, err := next.Bounds(t.Docs); err != nil || next.AwaitsTakeover(&own) {
 			return err
 		}
 	}
 	for of, end := range saved.Ends {
-		if p, err := t.Topics.Partition(of.Topic(oldest.ID), 0); end > 0 && (err != nil || p.First < end) {
+		if p, err := t.Topics.Partition(of.Topic(oldest.ID), 0); end > 0 && oldest.HasLog(of) &&
+			(err != nil || p.First < end) {
 			return err
 		}
 	}
@@ -181,7 +207,8 @@ func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
 	})
 }
 
-// trim drops the rows of a log before an offset, except those that a sink has yet to write.
+// trim drops the rows of a log before an offset, except those that a sink has yet to write. The caller must have read
+// the offset before the call, so that it is within the backfill of a version that has yet to take over.
 func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, before log.Offset) error {
 	topic := of.Topic(q.ID)
 	taken, err := t.writtenBySink(q, of)
@@ -289,10 +316,9 @@ func (t *Trimmer) overdue(q *catalogue.Query, first log.Offset) bool {
 // writtenBySink returns the offset before which the sink of a log has durably written all rows. Without a sink it
 // returns MaxInt64.
 func (t *Trimmer) writtenBySink(q *catalogue.Query, of output.Log) (before log.Offset, err error) {
-	i := slices.IndexFunc(q.Sinks, func(s sink.Sink) bool { return s.Log == of })
-	if i < 0 {
+	to := q.SinkOf(of)
+	if to == nil || q.Settled != nil {
 		return math.MaxInt64, nil
 	}
-	p, _, err := sink.LoadProgress(t.Docs, t.Spaces, q.Shard, q.ID, q.Sinks[i])
-	return p.Done, err // later rows may have to be written again
+	return t.passedBy(q, to)
 }

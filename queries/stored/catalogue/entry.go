@@ -121,6 +121,8 @@ type Version struct {
 	Handover *Handover `json:"handover,omitempty"`
 	// Refusal is set in the current version if the last attempt to replace it has been refused.
 	Refusal *Refusal `json:"refusal,omitempty"`
+	// Settled is set in a replaced version that is kept only for its visible rows.
+	Settled *Settled `json:"settled,omitempty"`
 }
 
 // Semantics returns what the plan of the version keeps from its creation.

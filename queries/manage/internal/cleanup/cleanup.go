@@ -4,6 +4,7 @@ package cleanup
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,14 +79,14 @@ func (cl *Cleaner) CleanUp(ctx context.Context, list []*catalogue.Query, sequenc
 	return failed
 }
 
-// CleanUpDiscarded deletes the logs of the versions that restarts have discarded, in the shards that this node leads.
-// It keeps their results and views, which a later sweep needs. The jobs of these versions must have been stopped.
-func (cl *Cleaner) CleanUpDiscarded(ctx context.Context, list []*catalogue.Query) error {
+// DeleteUnusedLogs deletes the logs that discarded and settled versions no longer need, in the shards that this node
+// leads. The jobs of these versions must have been stopped.
+func (cl *Cleaner) DeleteUnusedLogs(ctx context.Context, list []*catalogue.Query) error {
 	var unused []string
 	for _, q := range list {
-		for _, v := range q.Discarded {
-			for _, of := range []output.Log{output.State, output.Keyed, output.Late, output.Dead} {
-				if _, exists := cl.Topics.Topic(of.Topic(v.ID)); exists && cl.Node.Leads(v.Shard) {
+		for _, v := range slices.Concat(q.Discarded, q.Earlier) {
+			for _, of := range []output.Log{output.State, output.Keyed, output.View, output.Results, output.Late, output.Dead} {
+				if _, exists := cl.Topics.Topic(of.Topic(v.ID)); exists && !v.HasLog(of) && cl.Node.Leads(v.Shard) {
 					unused = append(unused, of.Topic(v.ID))
 				}
 			}

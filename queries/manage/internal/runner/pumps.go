@@ -26,6 +26,9 @@ func (u *Runner) startSinks(r *Run, q *catalogue.Query) {
 	var order []place
 	sinks := map[place][]catalogue.Sink{}
 	for _, v := range q.WithEarlier() {
+		if v.Settled != nil {
+			continue
+		}
 		for _, to := range v.Sinks {
 			at := place{log: string(to.Log), target: to.String(), address: to.Address}
 			if sinks[at] == nil {

@@ -47,9 +47,14 @@ func movedLogs(q *catalogue.Query, shard uint64) (topics []string) {
 		if v.Shard != shard {
 			continue
 		}
-		topics = append(append(topics, output.Topics(v.ID)...), output.Keyed.Topic(v.ID))
+		logs := []output.Log{output.Results, output.Late, output.Dead, output.State, output.Keyed}
 		if v.Parsed == nil || v.Parsed.Rows.HasView() {
-			topics = append(topics, output.View.Topic(v.ID))
+			logs = append(logs, output.View)
+		}
+		for _, of := range logs {
+			if v.HasLog(of) {
+				topics = append(topics, of.Topic(v.ID))
+			}
 		}
 	}
 	return topics
