@@ -28,6 +28,8 @@ func goalOf(group string) string {
 		"views":                "less than half a core, less than 2 MB a second, and at most 3 seconds behind",
 		"history":              "less than 3 % of the bytes",
 		"returning":            "at most 1.25 times what it has missed",
+		"replace-groups":       "at most 1.5 times a fresh run, within the limit",
+		"replace-often":        "no more time, disk space or open files than the second",
 		"nexmark-flink":        "q0 allocates 1.3 bytes",
 		"sql-nexmark":          "at least 0.9 of the specs",
 		"sql-tpch":             "at least 0.9 of the specs",

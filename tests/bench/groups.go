@@ -106,6 +106,8 @@ func (b *bench) groups() []group {
 		{"state-written-now", e.writtenByTimeFilter},
 		{"state-written-postgres", b.withPostgres((*sourceBench).writtenByTransaction, b.wideMemory()...)},
 		{"state-edit", e.editWithState},
+		{"replace-groups", e.replaceGroups},
+		{"replace-often", e.replaceOften},
 		{"state-start", e.startWithState},
 		{"state-failover", c.failoverWithState},
 	}
