@@ -30,7 +30,7 @@ export function Answer({ query, shape }: { query: QueryStatus; shape: Shape | un
 function WithoutWindows({ query, shape }: { query: QueryStatus; shape: Shape | undefined }) {
   const seen = useRef<{ version: string; charted: Charted | undefined } | undefined>(undefined)
   const live = useLive(async (signal) => {
-    const version = `${query.results_from}/${query.rows.out}` // the rows are read again only when they have changed
+    const version = `${query.version}/${query.rows.out}` // the rows are read again only when they have changed
     if (seen.current?.version !== version) seen.current = { version, charted: await loadCharted(query, shape, signal) }
     return seen.current
   }, `chart/${query.name}`)
@@ -77,7 +77,7 @@ function OverTime({ query, shape }: { query: QueryStatus; shape: Shape }) {
       }
       return { closed: closed.current.windows, open, refused }
     },
-    `answer/${query.name}/${query.created_ms}/${query.results_from ?? 0}/${most}/${comparing}`,
+    `answer/${query.name}/${query.created_ms}/${query.version}/${most}/${comparing}`,
     1000,
   )
   useEffect(() => {

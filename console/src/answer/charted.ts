@@ -38,9 +38,8 @@ export async function loadCharted(
   }
   if (!query.changes && (!shape || query.sql?.window)) {
     // a view would have only the last window
-    const { rows } = await tailOf('results', query, mostAppended, signal)
-    const present = rows.slice(0, query.rows.out).filter(isObject) // older rows are of another spec
-    return withoutOldest(chart(present, rows.length < mostAppended))
+    const { rows } = await tailOf('recomputed', query, mostAppended, signal)
+    return withoutOldest(chart(rows.filter(isObject), rows.length < mostAppended))
   }
   const sample = await call('get', '/queries/{query}/view', {
     path: { query: query.name },

@@ -17,21 +17,20 @@ export class Closed {
   /** Reads what has come, and earlier rows until there are enough windows. */
   async read(query: QueryStatus, windows: number, signal: AbortSignal): Promise<void> {
     if (this.next < 0) {
-      const tail = await tailOf('results', query, perPage, signal)
+      const tail = await tailOf('recomputed', query, perPage, signal)
       addRows(this.windows, [...tail.rows].reverse(), this.shape)
       this.next = tail.first + 1
       this.first = this.next - tail.rows.length
     }
-    const page = (offset: number, limit: number) => rangeOf('results', query.name, offset, limit, signal)
+    const page = (offset: number, limit: number) => rangeOf('recomputed', query.name, offset, limit, signal)
     for (let more = true; more; ) {
       const { rows, next } = await page(this.next, perPage)
       addRows(this.windows, rows, this.shape)
       this.next = Math.max(this.next, next)
       more = rows.length === perPage
     }
-    const least = query.results_from ?? 0 // older rows are of another spec
-    while (this.windows.size < windows && this.first > least && this.next - this.first < mostRows) {
-      const offset = Math.max(least, this.first - perPage)
+    while (this.windows.size < windows && this.first > 0 && this.next - this.first < mostRows) {
+      const offset = Math.max(0, this.first - perPage)
       const { rows, next } = await page(offset, this.first - offset)
       if (rows.length === 0 || next > this.first) break // older rows have been deleted
       const older: Windows = new Map()

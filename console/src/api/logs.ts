@@ -5,15 +5,24 @@ import { parseJson, type Json, type JsonObject } from './json'
 export type LogName = 'results' | 'late' | 'dead'
 export type Tail = { rows: Json[]; first: number; path: string; warnings?: string[] | undefined }
 
-const paths = { results: '/queries/{query}/results', late: '/queries/{query}/late', dead: '/queries/{query}/dead-letters' } as const
+/** A log that can be read. `recomputed` has the results of the present spec alone, with offsets of its own. */
+export type Log = LogName | 'recomputed'
+
+const recomputed = { recomputed: '1' } as const
+const paths = { results: '/queries/{query}/results', recomputed: '/queries/{query}/results', late: '/queries/{query}/late', dead: '/queries/{query}/dead-letters' } as const
 
 /** The counters of dead letters: those of records, and those of the rows of groups and joins. */
 export type Failures = { dead_lettered: number; failed_panes?: number }
 export const deadOf = (rows: Failures): number => rows.dead_lettered + (rows.failed_panes ?? 0)
 
-function lengthOf(log: LogName, query: QueryStatus): number {
+function lengthOf(log: Log, query: QueryStatus): number {
   const { rows } = query
-  return log === 'results' ? rows.out : log === 'late' ? rows.late : deadOf(rows)
+  return log === 'dead' ? deadOf(rows) : log === 'late' ? rows.late : rows.out
+}
+
+function pageOf(log: Log, name: string, range: { offset: number; limit: number }, signal: AbortSignal) {
+  const path = { query: name }
+  return log === 'recomputed' ? call('get', paths[log], { path, query: { ...range, ...recomputed }, signal }) : call('get', paths[log], { path, query: range, signal })
 }
 
 export const mostRows = 1000 // of an answer
@@ -22,10 +31,10 @@ const ends = new Map<string, number>() // by log: its end when it was last read
 export type Range = { rows: Json[]; next: number; warnings?: string[] | undefined }
 
 /** Consecutive rows of a log from an offset on. There are fewer than `limit` only at its end. */
-export async function rangeOf(log: LogName, name: string, offset: number, limit: number, signal: AbortSignal): Promise<Range> {
+export async function rangeOf(log: Log, name: string, offset: number, limit: number, signal: AbortSignal): Promise<Range> {
   let rows: Json[] = []
   for (let next = offset; ; ) {
-    const page = await call('get', paths[log], { path: { query: name }, query: { offset: next, limit: limit - rows.length }, signal })
+    const page = await pageOf(log, name, { offset: next, limit: limit - rows.length }, signal)
     rows = (page.skipped ? [] : rows).concat(page.rows as Json[])
     next = page.next_offset
     if (!page.truncated) return { rows, next, warnings: page.warnings }
@@ -33,10 +42,10 @@ export async function rangeOf(log: LogName, name: string, offset: number, limit:
 }
 
 /** The newest rows of a log, newest first; `first` is the offset of the newest. */
-export async function tailOf(log: LogName, query: QueryStatus, limit: number, signal: AbortSignal): Promise<Tail> {
+export async function tailOf(log: Log, query: QueryStatus, limit: number, signal: AbortSignal): Promise<Tail> {
   const path = paths[log]
-  const key = `${log}/${query.name}/${query.created_ms}`
-  const read = (offset: number, most: number) => call('get', path, { path: { query: query.name }, query: { offset, limit: most }, signal })
+  const key = `${log}/${query.name}/${query.created_ms}/${query.version}`
+  const read = (offset: number, most: number) => pageOf(log, query.name, { offset, limit: most }, signal)
   // The counters say about where the log ends; a start beyond it finds nothing.
   const guess = Math.max(ends.get(key) ?? 0, (log === 'results' ? (query.results_from ?? 0) : 0) + lengthOf(log, query))
   let offset = Math.max(0, guess - limit)
@@ -62,8 +71,11 @@ export async function tailOf(log: LogName, query: QueryStatus, limit: number, si
 
 /** All rows of the present spec, oldest first. If they are changes, they are marked as such. */
 export async function* resultPages(query: QueryStatus, signal: AbortSignal): AsyncGenerator<Json[]> {
-  for (let offset = query.results_from ?? 0; ; ) {
-    const { rows, next_offset } = await call('get', paths.results, { path: { query: query.name }, query: { offset, limit: mostRows, ...(query.changes ? { mark: '1' as const } : {}) }, signal })
+  let first: string | undefined
+  for (let offset = 0; ; ) {
+    const { rows, next_offset, version } = await call('get', paths.results, { path: { query: query.name }, query: { offset, limit: mostRows, ...recomputed, ...(query.changes ? { mark: '1' as const } : {}) }, signal })
+    first ??= version
+    if (version !== first) throw new Error('The query was replaced during the export. Export it again.')
     if (rows.length === 0) return
     yield rows as Json[]
     offset = next_offset

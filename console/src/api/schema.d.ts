@@ -2109,6 +2109,7 @@ export interface components {
             state_warning?: string;
             table?: boolean;
             text?: string;
+            version?: string;
             view_warning?: string;
             waiting?: {
                 advice: string;
@@ -2144,6 +2145,7 @@ export interface components {
             skipped?: number;
             stale?: components["schemas"]["Stale"];
             truncated?: boolean;
+            version?: string;
             warnings?: string[];
         };
         SchemaError: {
@@ -6018,6 +6020,7 @@ export interface operations {
             query?: {
                 follow?: "0" | "1" | "false" | "true";
                 mark?: "0" | "1" | "false" | "true";
+                recomputed?: "0" | "1" | "false" | "true";
                 offset?: number;
                 start?: "earliest" | "latest";
                 limit?: number;

@@ -98,7 +98,7 @@ export function Query({ name }: { name: string }) {
         </p>
       )}
       <div class="stack">
-        <Answer key={query.created_ms} query={query} shape={shape} />
+        <Answer key={`${query.created_ms}/${query.version}`} query={query} shape={shape} />
         {!shape && rows}
         <div class="panel stack">
           <Ledger query={query} />
@@ -332,7 +332,7 @@ function Log({ log, query, tail }: { log: LogName; query: QueryStatus; tail: Tai
               Show {plural(fresh, 'new row')}
             </button>
           )}
-          {log === 'results' && <ExportButtons name={query.name} command={`leat query results ${query.name} --to FILE`} note={query.changes ? 'They are changes, marked with _op, _offset and _key.' : undefined} pages={(signal) => resultPages(query, signal)} />}
+          {log === 'results' && <ExportButtons name={query.name} command={`leat query results ${query.name}${query.version ? ' --recomputed' : ''} --to FILE`} note={query.changes ? 'They are changes, marked with _op, _offset and _key.' : undefined} pages={(signal) => resultPages(query, signal)} />}
           <button type="button" class="plain" onClick={() => void copy(command(), 'Command')}>
             Copy as curl
           </button>

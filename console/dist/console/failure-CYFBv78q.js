@@ -1,4 +1,4 @@
-import{B,G as ee,J as te,M as re,S as i,W as a,at as o,q,w}from"./index-Cn5xsTVn.js";import{E,_,a as d,f as e,g as t,h as n,i as p,l as ne,n as r,o as ie,s,t as ae,u as oe,v as se,y}from"./dist-BLm4XDe8.js";var ce=`
+import{B,G as ee,J as te,M as re,S as i,W as a,at as o,q,w}from"./index-BoqtxOWF.js";import{E,_,a as d,f as e,g as t,h as n,i as p,l as ne,n as r,o as ie,s,t as ae,u as oe,v as se,y}from"./dist-BoI4TMDc.js";var ce=`
   SELECT CASE nspname WHEN 'public' THEN '' ELSE nspname || '.' END || relname AS name, c.oid::regclass AS sql,
     nspname AS schema, relname AS relation,
     CASE relkind WHEN 'r' THEN 'table' WHEN 'v' THEN 'view' ELSE 'query' END AS kind
