@@ -86,6 +86,7 @@ func (m *Manager) wireCalls(dryRun bool) {
 		Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Sinks: c.Sinks, SinkKinds: c.SinkKinds, Formats: c.Formats,
 		StateBytes: c.StateBytes, MirrorSources: c.MirrorSources, Node: c.node(), Catalogue: m.catalogue, Tables: m.Tables,
 		Dependencies: m.Dependencies, Writers: m.writers, Statuses: m.Status, Runner: m.Runner, Require: c.Require,
+		Storage: c.Storage,
 	})
 	m.Previews = preview.New(preview.Config{
 		Node: c.node(), Topics: c.Topics, Docs: c.Docs, Catalogue: m.catalogue, Writers: m.writers, Options: c.Options,

@@ -182,6 +182,37 @@ func TestWhoHoldsRecomputedRows(t *testing.T) {
 	}
 }
 
+// fullDisk is a storage that has no room to spare.
+type fullDisk struct{ *fakebus.Storage }
+
+func (fullDisk) Spare() int64 { return 0 }
+
+// TestReplacementOnAFullDisk: a replacement is refused if it needs much space, and leaves nothing behind.
+func TestReplacementOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	for copies, refused := range map[int]bool{1: false, 4000: true} {
+		t.Run(fmt.Sprint(copies), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				b := querytest.Bus(t, []string{})
+				m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Storage = fullDisk{b.Storage()} })
+				defer m.stop()
+				m.create(named("q", `"source":{"topic":"in"}`))
+				m.addNotes(0, 40)
+				fresh, _ := m.ownLogs()
+				_, err := m.startReplacing(named("q", fmt.Sprintf(`"source":{"topic":"in"},"select":{"s":"repeat(note, %d)"}`, copies)))
+				s := m.status("q")
+				if logs, _ := m.ownLogs(); err != nil || refused != (s.Version == "") || refused && !slices.Equal(logs, fresh) {
+					t.Fatalf("%v, version %q, logs %v", err, s.Version, logs)
+				}
+				if refused && (s.Rebuild == nil || !strings.Contains(s.Rebuild.Error, "the disk is almost full")) {
+					t.Errorf("rebuild %+v", s.Rebuild)
+				}
+			})
+		})
+	}
+}
+
 // TestReaderAfterAReplacement: a reader that is created afterwards gets the rows of a fresh run of the new spec.
 func TestReaderAfterAReplacement(t *testing.T) {
 	t.Parallel()

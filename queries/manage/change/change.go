@@ -10,6 +10,7 @@ import (
 	"leat/queries/manage/status"
 	"leat/queries/node/supervisor"
 	"leat/queries/plan"
+	"leat/queries/results/retention"
 	"leat/queries/results/sweep"
 	"leat/queries/results/writers"
 	"leat/queries/sink"
@@ -38,6 +39,7 @@ type Config struct {
 	Writers      *writers.Index
 	Statuses     *status.Reader
 	Runner       *runner.Runner
+	Storage      retention.Storage // may be nil
 }
 
 // Service provides the operations that change queries. They write the catalogue and create the topics of sinks. The
@@ -83,6 +85,7 @@ func New(c Config) *Service {
 	s.rebuilder = &rebuilder{
 		node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, compiler: s.compiler, statuses: c.Statuses,
 		runner: c.Runner, readerGuard: s.readerGuard, losses: s.losses, lossChecks: map[string]*lossCheck{},
+		storage: c.Storage,
 	}
 	return s
 }

@@ -62,6 +62,9 @@ func (rb *rebuilder) advanceHandover(ctx context.Context, q *catalogue.Query) er
 	}
 	isLast := pass != nil && pass.Halting && q.IsHalting() && hasStopped && version == pass.Version
 	found, err := rb.checkLosses(ctx, q, isLast)
+	if err == nil && found.refusal == nil {
+		found.refusal, err = rb.refusalForDisk(q)
+	}
 	switch {
 	case err != nil:
 		return err

@@ -13,6 +13,7 @@ import (
 	"leat/queries/manage/internal/runner"
 	"leat/queries/manage/status"
 	"leat/queries/node/supervisor"
+	"leat/queries/results/retention"
 	"leat/queries/results/sweep"
 	"leat/queries/sink"
 	"leat/queries/sink/remote"
@@ -31,6 +32,7 @@ type rebuilder struct {
 	node        supervisor.Node
 	topics      bus.Topics
 	docs        bus.ShardedDocs
+	storage     retention.Storage // may be nil
 	catalogue   *catalogue.Catalogue
 	runsNoJobs  bool // see Service
 	losses      sweep.Losses
