@@ -56,6 +56,7 @@ type Batch struct {
 	// nil = all rows are new.
 	Retracted []bool
 	UpsertOps []UpsertOp // what to do with each row of a group; nil = write all
+	Written   []Written  // for the Project that writes the rows of groups; nil if their operator keeps no hashes
 	Final     bool       // no later rows of these groups and windows follow
 	// Indivisible means that the rows come from a single record or a single change of a table, so that they cannot be
 	// offered in smaller batches.
@@ -117,6 +118,10 @@ const (
 	Replace                  // write it; withdraw the previous row if that is not possible
 	Withdraw                 // withdraw the previous row
 )
+
+// Written has hashes of the row that the results have for a group, or 0 for none. The operator of the group sets both
+// to the one that it has stored. The Project sets Next, and does not write a row whose hash is Last.
+type Written struct{ Last, Next uint64 }
 
 // Plus adds d. The result saturates at MinTime and MaxTime.
 func (t Time) Plus(d int64) Time {

@@ -72,10 +72,13 @@ func (g *Graph) SpilledBytes() (total int64) {
 	return total
 }
 
-// UsesStore reports whether an operator is Keyed, or has spilled state.
+// Sparse is a Keyed operator that does not make its query use the store while it has no entries.
+type Sparse interface{ OftenEmpty() }
+
+// UsesStore reports whether an operator is Keyed, or has spilled state. See also Sparse.
 func (g *Graph) UsesStore() bool {
 	for _, n := range g.nodes {
-		if n.can.keyed != nil {
+		if _, sparse := n.op.(Sparse); n.can.keyed != nil && (!sparse || n.stateBytes() > 0) {
 			return true
 		}
 	}

@@ -27,6 +27,7 @@ const (
 // without members, the record itself. A row becomes a dead letter if a member cannot be computed or the row is too
 // long.
 type Project struct {
+	dataflow.NotInStateLog
 	labels   []codecs.JSONLabel // by member
 	members  []Member
 	keyed    []int         // columns that form the keys of output rows, see KeyBy
@@ -35,18 +36,17 @@ type Project struct {
 	with     []Member      // additional members of the whole record, see With
 	kept     []Kept        // see Keep
 	outputs  []*projection // by source + 1
-	latest   latestShards  // filters unchanged rows, see OnlyChanged; nil: write all
+	hashes   *RowHashes    // see OnlyChanged; nil: write all rows
 	first    bool          // see WithdrawFirst
 	mark     int           // see RewriteUnmarked; -1: none
 	details  bool          // see KeepDetails
 	stamping *Stamping     // see Stamp; nil: the rows have no times
 
 	// The rest is for batches that come through an exchange.
-	workers  dataflow.Workers
-	parts    []*part
-	ops      []dataflow.UpsertOp // a copy of those of the batch, which the parts change
-	verdicts [][]bool            // by shard of latest: whether each of its rows is written
-	read     []int               // by shard: how many of its verdicts have been applied
+	workers dataflow.Workers
+	parts   []*part
+	ops     []dataflow.UpsertOp // a copy of those of the batch, which the parts change
+	last    lastRows
 }
 
 // projection is the output of one batch.
@@ -87,14 +87,12 @@ func (p *Project) KeyBy(columns ...int) { p.keyed = columns }
 // withdraws another has these values, and null for the other members.
 func (p *Project) Withdraw(fixed []bool) { p.fixed = fixed }
 
-// OnlyChanged skips a grouped row that is the same as the last one with its key.
-func (p *Project) OnlyChanged() { p.latest = make(latestShards, 1) }
-
 // WithdrawFirst puts the withdrawals of a batch before its other rows.
 func (p *Project) WithdrawFirst() { p.first = true }
 
 // RewriteUnmarked says that an edit has changed the members, and that the rows of a table from before it are Missing in
 // a column. Such a row counts as written, and as different from its successor, whatever the members make of it now.
+// OnlyChanged can still tell that it is the same.
 func (p *Project) RewriteUnmarked(column int) { p.mark = column }
 
 // Whole sets the expression whose values become the output rows if there are no members.
@@ -115,35 +113,44 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	defer o.release(keptBytes(len(p.outputs)))
 	defer releaseParts(parts)
 	o.begin(p.maxText())
-	p.latest.begin()
 	var err error
 	switch {
 	case b.Retracted != nil:
 		err = p.encodeTable(o, parts, b)
 	case parts == nil || !p.encodeDivided(o, parts, b):
-		err = o.encode(p, b, func(n latestNote) bool { return p.latest[p.latest.shardOf(&n)].changes(&n) })
+		err = o.encode(p, b)
 		o.slice()
+	}
+	o.out.Source = b.Source
+	switch {
+	case err != nil:
+	case p.hashes == nil || b.Retracted != nil && p.last.saved == nil:
+		err = p.emit(o, out)
+	case b.Written != nil:
+		p.last.dropUnsaved()
+		err = p.emit(o, out)
+	default:
+		err = p.emitChanged(o, b, out)
 	}
 	if err != nil {
 		return err
 	}
-	o.out.Source = b.Source
+	if b.Source >= 0 && b.Retracted == nil {
+		out.Used(len(o.out.Values))
+	}
+	Report(o.dead, b, out)
+	return nil
+}
+
+// emit emits the rows of o.
+func (p *Project) emit(o *projection, out dataflow.Emitter) error {
 	if p.first {
 		o.withdrawFirst()
 	}
 	if p.details {
 		o.splitDetails()
 	}
-	rows := o.out.Rows
-	if err := out.Emit(&o.out); err != nil {
-		return err
-	}
-	p.latest.settle()
-	if b.Source >= 0 && b.Retracted == nil {
-		out.Used(rows)
-	}
-	Report(o.dead, b, out)
-	return nil
+	return out.Emit(&o.out)
 }
 
 // begin empties the projection. It may then get most bytes of text.
@@ -155,9 +162,8 @@ func (o *projection) begin(most int) {
 	o.out.Headers, o.kept = o.out.Headers[:0], o.kept[:0]
 }
 
-// encode appends the selected rows. If the Project writes only changed rows, keep decides on each. The only error is
-// ErrFull.
-func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote) bool) error {
+// encode appends the selected rows, except those that Batch.Written shows to be unchanged. The only error is ErrFull.
+func (o *projection) encode(p *Project, b *dataflow.Batch) error {
 	start := len(o.text)
 	var encoded [][]byte // the texts of the next rows
 	byColumn := len(p.members) > 0 && len(b.Selected) >= columnarRows && p.kept == nil
@@ -185,7 +191,7 @@ func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote)
 		if op == dataflow.OnlyTry {
 			continue
 		}
-		if p.latest != nil && !keep(o.note(p.keyed, b, int(row), op, o.text[from:])) {
+		if b.Written != nil && p.isRepeated(&b.Written[row], op, o.text[from:]) {
 			o.text = o.text[:from]
 			continue
 		}

@@ -1,111 +1,95 @@
 package operators
 
 import (
-	"slices"
-
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/dataflow/keyed"
 )
 
-// latestRows has a hash of the last row that was written for each key of a query with changes, so that
-// the same row is not written twice in succession. A sink may have one key for all windows of a group: so a row is
-// written again after one of an earlier window, or a withdrawal. It is not part of the state: after a restart, the
-// first row of each key is always written.
-type latestRows struct {
-	rows   map[uint64]uint64 // hash of the last row by the hash of its key, until the row is final
-	starts map[uint64]int64  // by the hash of the group: of the window whose row was written last, until that is final
-	undo   []latestRow       // what the rows of the batch that is being written have replaced
+// A query with changes does not write the same row of a group twice in succession. So it keeps a hash of the last row
+// that it has written. The hashes are state, and are committed with the rows. They therefore also cover the groups that
+// an operator emits again after a restart or an edit.
+//
+// Running groups have the hash in their own entry, and pass it along in dataflow.Batch.Written. For all other groups,
+// the Project has it in its lastRows.
+
+// RowHashes has the settings for these hashes, which the operators of a job share. The job sets them before the first
+// batch.
+type RowHashes struct {
+	// Salt is part of each hash. With another one, all rows count as changed.
+	Salt uint64
+	// Job is different for each job of the query.
+	Job uint64
+	// Unsaved reports whether the state must not have hashes yet. Then they last only as long as the job. nil = never.
+	Unsaved func() bool
 }
 
-// latestShards divides latestRows by group among the workers. It is nil if all rows are written.
-type latestShards []latestRows
+// AreSaved reports whether the hashes are part of the state. h may be nil.
+func (h *RowHashes) AreSaved() bool { return h != nil && (h.Unsaved == nil || !h.Unsaved()) }
 
-func (s latestShards) shardOf(n *latestNote) int { return dataflow.OwnerOf(n.group, len(s)) }
+// of returns the hash of a row, which is never 0.
+func (h *RowHashes) of(text []byte) uint64 { return max(1, codecs.KeyHash(text)^h.Salt) }
 
-// latestNote is what latestRows needs to know about a row.
-type latestNote struct {
-	key, group, text uint64 // hashes
-	start            int64  // of the window
-	running          bool   // there are no windows
-	withdrawn, final bool
+// OnlyChanged skips a grouped row that is the same as the last one with its key.
+func (p *Project) OnlyChanged(h *RowHashes) { p.hashes = h }
+
+// KeepHashes gives the Project a space for the hashes of OnlyChanged. Its input needs one unless it has
+// dataflow.Batch.Written.
+func (p *Project) KeepHashes() { p.last.saved = &keyed.Map{} }
+
+// Spaces implements dataflow.Keyed.
+func (p *Project) Spaces() []*keyed.Space {
+	if p.last.saved == nil {
+		return nil
+	}
+	return []*keyed.Space{&p.last.saved.Space}
 }
 
-// latestRow has the elements of latestRows for a key and its group.
-type latestRow struct {
-	key, row, group uint64
-	start           int64
-	known, open     bool // the elements row and start exist
+// OftenEmpty implements dataflow.Sparse.
+func (p *Project) OftenEmpty() {}
+
+// isRepeated sets the next hash in Batch.Written for a row with this text, and reports whether it is the last one.
+func (p *Project) isRepeated(w *dataflow.Written, op dataflow.UpsertOp, text []byte) bool {
+	if op == dataflow.Withdraw {
+		w.Next = 0
+		return false
+	}
+	w.Next = p.hashes.of(text)
+	return w.Next == w.Last
 }
 
-// begin starts a batch. If the previous one was not written, its changes are undone.
-func (s latestShards) begin() {
-	rows, starts := 0, 0
-	for i := range s {
-		l := &s[i]
-		for _, old := range slices.Backward(l.undo) {
-			restore(l.rows, old.key, old.row, old.known)
-			restore(l.starts, old.group, old.start, old.open)
+// emitChanged emits those rows of o that differ from the last ones with their keys. b is the input. After an error the
+// hashes are as before, so the batch can be offered again.
+func (p *Project) emitChanged(o *projection, b *dataflow.Batch, out dataflow.Emitter) error {
+	l := &p.last
+	l.begin(p.hashes, o.out.Keys)
+	defer l.end()
+	before := l.rows.Bytes()
+	kept := o.out.Selected[:0]
+	for row, text := range o.out.Values {
+		if l.changes(o.out.Keys[row], p.hashes.of(text), b.Final) {
+			kept = append(kept, int32(row))
 		}
-		rows, starts = rows+len(l.rows), starts+len(l.starts)
 	}
-	s.settle()
-	if rows > maxRunningRows && starts == 0 {
-		for i := range s {
-			clear(s[i].rows)
-		}
+	o.retain(kept)
+	if err := p.emit(o, out); err != nil {
+		l.undo()
+		return err
 	}
+	for i := 0; b.Final && i < len(o.dead); i++ { // no row will remove their hashes
+		o.key = appendRowKey(o.key[:0], p.keyed, b, o.dead[i].Row)
+		l.forget(o.key)
+	}
+	return b.Charge(int(l.rows.Bytes() - before))
 }
 
-// maxRunningRows limits the hashes for running groups, of which there may be more than fit in memory. When they are
-// forgotten, the next row of each key is written even if it is the same as the last one.
-const maxRunningRows = 1 << 19
-
-func restore[V any](in map[uint64]V, key uint64, v V, exists bool) {
-	if exists {
-		in[key] = v
-	} else {
-		delete(in, key)
-	}
-}
-
-// settle is called when the batch has been written.
-func (s latestShards) settle() {
-	for i := range s {
-		s[i].undo = s[i].undo[:0]
-	}
-}
-
-// note describes a row with this text. The first column is the start of the window, -1 if there are none.
-func (o *projection) note(columns []int, b *dataflow.Batch, row int, op dataflow.UpsertOp, text []byte) latestNote {
-	n := latestNote{text: codecs.KeyHash(text), running: columns[0] < 0, withdrawn: op == dataflow.Withdraw,
-		final: b.Final}
-	if !n.running {
-		n.start = b.Columns.Cols[columns[0]].Value(row).Int()
-	}
-	o.key = appendRowKey(o.key[:0], columns[:1], b, row)
-	group := len(o.key)
-	o.key = appendRowKey(o.key, columns[1:], b, row)
-	n.key, n.group = codecs.KeyHash(o.key), codecs.KeyHash(o.key[group:])
-	return n
-}
-
-// changes reports whether a row has to be written or withdrawn.
-func (l *latestRows) changes(n *latestNote) bool {
-	if l.rows == nil {
-		l.rows, l.starts = map[uint64]uint64{}, map[uint64]int64{}
-	}
-	old, gone := latestRow{key: n.key, group: n.group}, n.final || n.withdrawn
-	old.row, old.known = l.rows[old.key]
-	old.start, old.open = l.starts[old.group]
-	l.undo = append(l.undo, old)
-	written := n.withdrawn || !old.known || old.row != n.text || !n.running && (!old.open || old.start < n.start)
-	restore(l.rows, old.key, n.text, !gone)
-	switch {
-	case n.running: // each group has a single row
-	case gone && (written || old.start <= n.start):
-		delete(l.starts, old.group)
-	case written:
-		l.starts[old.group] = n.start
-	}
-	return written
+// retain removes all output rows except the given ones, which are in ascending order.
+func (o *projection) retain(rows []int32) {
+	out := &o.out
+	out.Values = appendSelected(out.Values[:0], out.Values, rows)
+	out.Keys = appendSelected(out.Keys[:0], out.Keys, rows)
+	out.Headers = appendSelected(out.Headers[:0], out.Headers, rows)
+	out.Times = appendSelected(out.Times[:0], out.Times, rows)
+	out.Watermarks = appendSelected(out.Watermarks[:0], out.Watermarks, rows)
+	o.selectAll()
 }

@@ -63,9 +63,9 @@ func TestColumnarEncoder(t *testing.T) {
 		var together, alone projection
 		together.begin(maxProjected)
 		alone.begin(maxProjected)
-		err := together.encode(p, b, nil)
+		err := together.encode(p, b)
 		for b.Selected = range slices.Chunk(b.Selected, 1) {
-			err = errors.Join(err, alone.encode(p, b, nil))
+			err = errors.Join(err, alone.encode(p, b))
 		}
 		if err != nil || !bytes.Equal(together.text, alone.text) || !slices.Equal(together.ends, alone.ends) ||
 			!slices.Equal(together.dead, alone.dead) {

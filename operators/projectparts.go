@@ -1,9 +1,6 @@
 package operators
 
-import (
-	"leat/codecs"
-	"leat/dataflow"
-)
+import "leat/dataflow"
 
 // The rows of a batch that has come through an exchange are divided among the workers. Each encodes consecutive rows in
 // a projection of its own, and the output batch refers to the text of all of them.
@@ -11,17 +8,13 @@ import (
 // part is the memory of one task.
 type part struct {
 	projection
-	in    dataflow.Batch // a shallow copy, because expressions count their work in the batch
-	notes []latestNote   // by output row, if the Project writes only changed rows
-	_     [64]byte       // keeps other parts out of its cache lines
+	in dataflow.Batch // a shallow copy, because expressions count their work in the batch
+	_  [64]byte       // keeps other parts out of its cache lines
 }
 
 // Divide implements dataflow.Divider.
 func (p *Project) Divide(w dataflow.Workers) (owners int) {
 	p.workers = w
-	if p.latest != nil {
-		p.latest = make(latestShards, w.Len())
-	}
 	return 1
 }
 
@@ -45,7 +38,7 @@ func (p *Project) encodeParts(parts []*part, b *dataflow.Batch, n int, encode fu
 	return nil == p.workers.Each(len(parts), n, func(i int) error {
 		o := parts[i]
 		o.begin(maxProjected / len(parts))
-		o.in, o.notes = *b, o.notes[:0]
+		o.in = *b
 		err := encode(o, i*n/len(parts), (i+1)*n/len(parts))
 		o.in = dataflow.Batch{}
 		if err == nil {
@@ -64,49 +57,13 @@ func (p *Project) encodeDivided(o *projection, parts []*part, b *dataflow.Batch)
 		if b.UpsertOps != nil {
 			o.in.UpsertOps = p.ops
 		}
-		return o.encode(p, &o.in, func(n latestNote) bool {
-			o.notes = append(o.notes, n)
-			return true
-		})
+		return o.encode(p, &o.in)
 	}) {
 		return false
 	}
 	copy(b.UpsertOps, p.ops)
-	if p.latest != nil {
-		p.dropUnchanged(parts, len(b.Selected))
-	}
 	o.gather(parts)
 	return true
-}
-
-// dropUnchanged removes the rows from the parts that need not be written again.
-func (p *Project) dropUnchanged(parts []*part, rows int) {
-	p.verdicts = codecs.Resize(p.verdicts, len(p.latest))
-	_ = p.workers.Each(len(p.latest), rows, func(shard int) error { // no task fails
-		verdicts := p.verdicts[shard][:0]
-		for _, o := range parts {
-			for i := range o.notes {
-				if n := &o.notes[i]; p.latest.shardOf(n) == shard {
-					verdicts = append(verdicts, p.latest[shard].changes(n))
-				}
-			}
-		}
-		p.verdicts[shard] = verdicts
-		return nil
-	})
-	p.read = codecs.Resize(p.read, len(p.latest))
-	clear(p.read)
-	for _, o := range parts {
-		kept := o.out.Selected[:0]
-		for i := range o.notes {
-			shard := p.latest.shardOf(&o.notes[i])
-			if p.verdicts[shard][p.read[shard]] {
-				kept = append(kept, int32(i))
-			}
-			p.read[shard]++
-		}
-		o.out.Selected = kept
-	}
 }
 
 // gather makes the output batch of the selected rows of the parts.

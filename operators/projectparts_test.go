@@ -83,7 +83,8 @@ func TestProjectGivesTheSameRowsForAnyNumberOfWorkers(t *testing.T) {
 			case "final rows":
 				p.Stamp(Stamping{End: 0})
 			case "changes":
-				p.OnlyChanged()
+				p.OnlyChanged(&RowHashes{})
+				p.KeepHashes()
 			default:
 				p.WithdrawFirst()
 			}

@@ -28,6 +28,8 @@ type Config struct {
 	// Output identifies what later operators make of the grouped rows. If the state was written with another one,
 	// OnChanges emits all groups again.
 	Output uint64
+	// Hashes is set if a Project with these settings gets the batches, see dataflow.Batch.Written.
+	Hashes *operators.RowHashes
 	// Strict makes every row late that is older than its watermark, also one within an open session.
 	Strict bool
 	// Table is for groups without TTLMs whose rows can be retracted, see dataflow.Batch. A group is removed with its last
@@ -61,6 +63,7 @@ type Aggregate struct {
 	specs   []aggregates.Spec
 	sources int
 	output  uint64
+	hashes  *operators.RowHashes
 	total   bool // see total.go
 	creates bool // the group without keys exists even if it has no rows
 
@@ -110,7 +113,7 @@ func New(c Config) (*Aggregate, error) {
 	a := &Aggregate{
 		Grouper: grouping.New(c.Keys, c.Types, list, c.Having), root: aggregates.NewStored(list), specs: c.Aggregates,
 		sources: max(1, c.Partitions), output: c.Output, total: c.isTotal(), owners: make([]*owner, 1),
-		ends: ends{start: dataflow.MinTime}, creates: c.isTotal() || c.EvenIfEmpty,
+		ends: ends{start: dataflow.MinTime}, creates: c.isTotal() || c.EvenIfEmpty, hashes: c.Hashes,
 		shared: shared{
 			spaces: spaces{
 				earlier: keyed.NewMultimap(), starts: keyed.NewMultimap(), timers: timers{blocks: keyed.NewMultimap()},

@@ -34,6 +34,7 @@ type cache struct {
 type group struct {
 	session        // the newest one
 	earlier uint64 // number of the other sessions
+	written uint64 // hash of its row in the results, see dataflow.Written
 	size    uint32 // of the value of its entry; 0 if it has none
 	exists  bool   // otherwise the cache only knows that there is no such group
 	shown   bool   // the results may have a row of it; only set if rows may have to be withdrawn

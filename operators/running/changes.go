@@ -65,8 +65,9 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	a.each(rows, func(o *owner) {
 		for row, d := range a.chunk.rowsOf(o, n) {
 			g := &o.groups[d.group]
-			if shown := o.withdraws && a.Stands(row, g.shown); shown != g.shown {
-				g.shown = shown
+			shown, written := o.withdraws && a.Stands(row, g.shown), a.writtenAt(row)
+			if shown != g.shown || written != g.written {
+				g.shown, g.written = shown, written
 				o.touch(d.group)
 			}
 			if o.List.IsEmpty(g.common) && !a.total {

@@ -126,7 +126,22 @@ func (a *Aggregate) fill(limit int) (rows int) {
 	for row := range rows {
 		a.Out.Times[row] = c.list[row].end - 1 // for a later stage: the last instant of the session
 	}
+	if a.hashes.AreSaved() {
+		a.Out.Written = codecs.Resize(a.Out.Written, rows)
+		for row := range rows {
+			last := a.owners[c.owners[row]].groups[c.list[row].group].written
+			a.Out.Written[row] = dataflow.Written{Last: last, Next: last}
+		}
+	}
 	return rows
+}
+
+// writtenAt returns the value for group.written after a row has been emitted.
+func (a *Aggregate) writtenAt(row int) uint64 {
+	if a.Out.Written == nil {
+		return 0
+	}
+	return a.Out.Written[row].Next
 }
 
 // fill computes the row of a session.

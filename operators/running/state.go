@@ -14,7 +14,7 @@ import (
 // see entry.AppendTime. Numbers in values are varints. Fields in brackets only exist with a time to live.
 //
 //	          key         member             value
-//	entries   group key                      u8 flags, [number of earlier sessions, end], the newest session
+//	entries   group key                      u8 flags, [number of earlier sessions, end], the newest session, hash
 //	earlier   group key   end                a session that is not the newest of its group
 //	timers    empty       time, group key    further timers, see timers.go and ends.go
 //	starts    key group   start, group key   empty; one for each session, if Config.Starts is set
@@ -24,6 +24,7 @@ import (
 //	flags     shown in the lowest bit; in the others, aggregates.List.Edit when the group's sessions were written
 //	session   the common accumulators, and each part
 //	part      source, [first, last - first], the ordered accumulators
+//	hash      hashMark and u64, see group.written; absent if that is 0
 type spaces struct {
 	entries         keyed.Map
 	earlier, starts *keyed.Multimap
@@ -47,7 +48,19 @@ func (o *owner) appendGroup(dst []byte, g *group) []byte {
 	if o.ttl > 0 {
 		dst = appendTime(binary.AppendUvarint(dst, g.earlier), g.end)
 	}
-	return o.appendSession(dst, &g.session)
+	dst = o.appendSession(dst, &g.session)
+	if g.written != 0 {
+		dst = binary.BigEndian.AppendUint64(append(dst, hashMark...), g.written)
+	}
+	return dst
+}
+
+// hashMark cannot begin a part, because the shortest form of this uvarint has one byte.
+const hashMark = "\x80\x00"
+
+// isHash reports whether the rest of an entry is its hash.
+func isHash(rest []byte) bool {
+	return len(rest) == len(hashMark)+8 && string(rest[:len(hashMark)]) == hashMark
 }
 
 // decodeGroup fills an empty group, and returns the edit with which its sessions were written.
@@ -60,6 +73,9 @@ func (o *owner) decodeGroup(g *group, value []byte) (edit int) {
 		g.earlier, _ = r.Uvarint(), readTime(&r)
 	}
 	o.decodeSession(&g.session, &r, edit)
+	if isHash(r.Src) {
+		g.written = binary.BigEndian.Uint64(r.Src[len(hashMark):])
+	}
 	return edit
 }
 
@@ -109,7 +125,7 @@ func (o *owner) decodeSession(s *session, r *entry.Reader, edit int) {
 	}
 	var err error
 	r.Src, err = o.stored.Decode(r.Src, s.common, true, edit)
-	for len(r.Src) > 0 && !r.Bad {
+	for len(r.Src) > 0 && !r.Bad && !isHash(r.Src) {
 		p := o.newPart(uint32(r.Uvarint()), 0, 0)
 		if o.ttl > 0 {
 			p.first = readTime(r)

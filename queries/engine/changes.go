@@ -14,8 +14,9 @@ import (
 
 // With "emit": "changes", each epoch also emits the current row of every group that has changed in an open window. The
 // last row of a group and window is the result; it is emitted when the window closes. Which rows are emitted before
-// that depends on when epochs end. After a restart, the current rows of all open windows are emitted again.
-// Groups without windows record in their state which of them have changes to emit.
+// that depends on when epochs end. After a restart, the operators emit all open windows again, and
+// operators.RowHashes keeps the unchanged rows out of the results. Groups without windows record in their state which
+// of them have changes to emit.
 
 // withoutDead is a dataflow.Sink that drops dead letters.
 type withoutDead struct{ dataflow.Sink }

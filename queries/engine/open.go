@@ -79,6 +79,7 @@ func (j *Job) build(ctx context.Context) error {
 	for _, join := range built.IndexedJoins {
 		join.KeepIndexFormatWhile(func() bool { return j.lacks(feature.JoinBlocks) })
 	}
+	built.Hashes.Job, built.Hashes.Unsaved = j.store.Saved.Generation, func() bool { return j.lacks(feature.Changes) }
 	j.workers.readAhead = newReadAhead(ctx, &j.flow, &j.state.Keyed)
 	j.flow.setOperators(ctx, &built, j.workers.readAhead)
 	j.state.Open(&built, j.flow.crew, j.options.forState(j.plan))

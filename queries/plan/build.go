@@ -57,6 +57,8 @@ type Pipeline struct {
 	TemporalJoins []*joins.Join
 	// IndexedJoins are the joins for which joins.Join.HasIndex is true.
 	IndexedJoins []*joins.Join
+	// Hashes has the settings by which unchanged rows are recognized. The job completes them.
+	Hashes *operators.RowHashes
 	// Gathers is the aggregation node that should receive changes while the query catches up, or 0 if there is none.
 	Gathers int
 	// Eager lists the nodes that should emit their changes at once, so that the changes need not be buffered.
@@ -105,6 +107,7 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 		b.total += partitions[i].Count
 	}
 	b.Graph, b.Origins, b.Tables = dataflow.NewGraph(inputs...), map[string]Origin{}, make([]*tables.Table, b.total)
+	b.Hashes = &operators.RowHashes{Salt: uint64(p.last().names.Resends)}
 	for _, s := range p.stages {
 		if err := b.addStage(s); err != nil {
 			return Pipeline{}, fmt.Errorf("build query %q: %w", p.Name, err)

@@ -55,6 +55,8 @@ type Names struct {
 	SchemasOf []string
 	// Rewrites counts the edits after which the open groups had to be written again, whatever their rows were.
 	Rewrites int
+	// Resends counts those of them after which unchanged rows had to be written too, for a new sink.
+	Resends int
 	// SinkKinds parses the field "sink". It is required if the spec may have one.
 	SinkKinds sink.Kinds
 	// Sinks checks the targets of new queries; nil: they are not checked.

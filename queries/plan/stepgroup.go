@@ -171,7 +171,7 @@ func (g *groupStep) operator(
 			Partitions: b.laneCount, Changes: b.emitsChanges() || b.replacesOnce(), Strict: b.stage.names.StrictSessions,
 			Table: b.stage.rows.OverTables(), Output: b.stage.outputHash(), Starts: b.writesTopic(),
 			OnlyAdds: b.plan.once, Transient: b.plan.once, Marks: places.Marks, MarkedSince: places.MarkedSince,
-			EvenIfEmpty: b.stage.output != nil && b.stage.output.evenIfEmpty,
+			EvenIfEmpty: b.stage.output != nil && b.stage.output.evenIfEmpty, Hashes: b.hashesOfRunningGroups(),
 		})
 	case w.SessionMs > 0:
 		return sessions.New(sessions.Config{

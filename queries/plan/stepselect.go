@@ -119,9 +119,6 @@ func (o *resultStep) build(b *builder) error {
 	if b.plan.keepsDetails() {
 		project.KeepDetails()
 	}
-	if b.emitsChanges() && p.Window != nil {
-		project.OnlyChanged()
-	}
 	if p.rows.Changes == relation.Retract {
 		project.Withdraw(o.fixed)
 	}
@@ -142,8 +139,42 @@ func (o *resultStep) build(b *builder) error {
 	for _, k := range o.kept {
 		project.Keep(operators.Kept{Header: k.Header, Column: b.layout.at(k.Column)})
 	}
-	b.add("select", p.selectText(), project)
+	b.addResults(project)
 	return nil
+}
+
+// hashesNumber is the state number of the hashes of the written rows. It is fixed like consolidatorNumber.
+const hashesNumber = 252
+
+// addResults adds the operator that writes the results. It skips the unchanged rows of groups.
+func (b *builder) addResults(project *operators.Project) {
+	s, viewed := b.stage, b.plan.viewedGroups() != nil
+	if b.emitsChanges() && (s.Window != nil || viewed) {
+		project.OnlyChanged(b.Hashes)
+	}
+	// A run that looks into the open windows emits no changes, but has to restore the hashes.
+	keeps := !b.plan.once && (viewed || s.rows.IsTable() && s.Window != nil && !s.writesRunningGroups())
+	if keeps {
+		project.KeepHashes()
+	}
+	b.add("select", s.selectText(), project)
+	if keeps {
+		b.Graph.FixNumber(b.last, hashesNumber)
+	}
+	if keeps && (viewed || s.Window.Endless()) {
+		b.Endless = append(b.Endless, b.last)
+	}
+}
+
+// writesRunningGroups reports whether the results are made directly of the rows of the stage's running groups.
+func (s *stage) writesRunningGroups() bool { return s.Final && s.Window.Running && s.ranked == nil }
+
+// hashesOfRunningGroups returns running.Config.Hashes for the current stage.
+func (b *builder) hashesOfRunningGroups() *operators.RowHashes {
+	if !b.emitsChanges() || !b.stage.writesRunningGroups() {
+		return nil
+	}
+	return b.Hashes
 }
 
 func (o *resultStep) nodes(s *stage) []explain.Node {

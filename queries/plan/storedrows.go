@@ -18,7 +18,7 @@ import (
 //   - Those that wait in a join of streams. A mark precedes the fields that an edit adds to a side.
 //   - Those of groups that the last stage only selects from, as it does after a LIMIT or without GROUP BY. They are a
 //     table, so each is retracted with the cells that it was added with, including the removed ones. An edit of the
-//     output adds a mark, so that the groups are written again even if their values are the same.
+//     output adds a mark, so that the groups are selected again even if their values are the same.
 
 // viewedGroups returns the source of the last stage if that only selects from the changing groups of a stream, and
 // otherwise nil. The groups of a total are joined to a constant row.

@@ -37,8 +37,7 @@ func TestChanges(t *testing.T) {
 		m.wantResults(want...)
 		m.stop()
 
-		m = startManager(t, b, "two") // the existing rows are emitted again
-		want = append(want, row("b", 1, 10))
+		m = startManager(t, b, "two")
 		m.wantResults(want...)
 		querytest.Append(t, b, 0, `{"t":4,"k":"a"}`)
 		m.wantResults(want...)

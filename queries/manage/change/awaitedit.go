@@ -15,6 +15,8 @@ type pendingEdit struct {
 	query    *catalogue.Query
 	before   checkpoint.Checkpoint // from before the edit
 	rewrites bool                  // the job writes all running groups again, with other fields
+	// onlyTypes means that these fields differ only in their types. So no row may have to be written.
+	onlyTypes bool
 }
 
 // newPendingEdit returns what to wait for after an edit, or nil. Call it before the edit is stored.
@@ -25,8 +27,14 @@ func (s *Service) newPendingEdit(old, edited *catalogue.Query) *pendingEdit {
 		return nil
 	}
 	isNew := func(name string) bool { return !slices.Contains(old.Parsed.Rows.Members, name) }
-	reshapes := slices.ContainsFunc(edited.Parsed.Rows.Members, isNew) || retypedColumns(old, edited) != nil
-	return &pendingEdit{edited, saved, reshapes && edited.Parsed.Groups().Endless() && saved.Rows.Out > 0}
+	adds := slices.ContainsFunc(edited.Parsed.Rows.Members, isNew)
+	reshapes := adds || retypedColumns(old, edited) != nil
+	return &pendingEdit{edited, saved, reshapes && edited.Parsed.Groups().Endless() && saved.Rows.Out > 0, !adds}
+}
+
+// hasRewritten reports whether the new job has emitted all groups. last is a checkpoint of the old job.
+func (e *pendingEdit) hasRewritten(last, saved *checkpoint.Checkpoint) bool {
+	return (saved.Rows.Out > last.Rows.Out || e.onlyTypes && saved.Epoch > last.Epoch) && !saved.HoldsChanges()
 }
 
 // awaitEdit waits up to startTimeout until a new job has claimed the query, and has written the groups that get other
@@ -46,7 +54,7 @@ func (s *Service) awaitEdit(ctx context.Context, e *pendingEdit) spec.Warnings {
 			return nil
 		case saved.Generation == last.Generation: // the old job may still commit
 			last = saved
-		case !e.rewrites, saved.Rows.Out > last.Rows.Out && !saved.HoldsChanges():
+		case !e.rewrites, e.hasRewritten(&last, &saved):
 			return nil
 		}
 		select {

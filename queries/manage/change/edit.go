@@ -168,6 +168,9 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 	if changes.RewriteGroups() {
 		e.Rewrites++
 	}
+	if to := changes.NewResultSink(); to != nil && to.Resends {
+		e.Resends++
+	}
 	if err := s.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
 	}

@@ -15,6 +15,8 @@ type NewSink struct {
 	// Continues means that the sink begins with the rows that its predecessor has not written. Otherwise it begins at the
 	// end of the log, after the rows of the view if View is set.
 	Continues, View bool
+	// Resends means that the query writes all its groups again for the sink, although their rows are unchanged.
+	Resends bool
 	// SameTarget means that only the options differ, and SameKey that the rows also keep their keys in that target.
 	SameTarget, SameKey bool
 }
@@ -58,7 +60,7 @@ func (s stageEdit) ofSink(of output.Log) Change {
 		return c
 	case s.after.Rows.IsTable() && s.after.Window.Endless() && s.after.Ranking == nil && s.ofStream().State == Kept:
 		// The state has the whole view, and gives rows with the fields of the new spec.
-		c.rewrites, n.Continues = true, n.SameTarget
+		c.rewrites, n.Resends, n.Continues = true, true, n.SameTarget
 	case !s.viewFits(next):
 		return needsRebuild("needs rows that the query cannot write again")
 	default:

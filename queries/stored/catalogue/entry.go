@@ -93,6 +93,8 @@ type Version struct {
 	FlushBefore log.Offset `json:"flush_before,omitempty"`
 	// Rewrites is passed on as plan.Names.Rewrites.
 	Rewrites int `json:"rewrites,omitempty"`
+	// Resends is passed on as plan.Names.Resends.
+	Resends int `json:"resends,omitempty"`
 	// Zones pins the rules that its time zones had then, see Plan.Zones.
 	Zones codecs.ZoneRules `json:"zones,omitempty"`
 	// Reads describes the other queries that the spec reads, as they were when the version was created or one of them was
@@ -136,13 +138,13 @@ func (v *Version) Semantics() plan.Semantics {
 func (v Version) WithSpecOf(other *Version) Version {
 	v.Spec, v.StateNumbers, v.Columns, v.Zones = other.Spec, other.StateNumbers, other.Columns, other.Zones
 	v.Reads, v.Tables, v.SQL, v.LaterFormats = other.Reads, other.Tables, other.SQL, other.LaterFormats
-	v.FirstDelays, v.Places, v.Rewrites = other.FirstDelays, other.Places, other.Rewrites
+	v.FirstDelays, v.Places, v.Rewrites, v.Resends = other.FirstDelays, other.Places, other.Rewrites, other.Resends
 	return v
 }
 
 // ForgetEdits clears what edits have noted about the state and the logs of the version, because it starts over.
 func (v *Version) ForgetEdits() {
-	v.StateNumbers, v.Columns, v.FirstDelays, v.Rewrites = nil, nil, nil, 0
+	v.StateNumbers, v.Columns, v.FirstDelays, v.Rewrites, v.Resends = nil, nil, nil, 0, 0
 	v.Edited, v.FlushBefore = false, 0
 	v.LaterFormats, v.EarlierSchemas, v.EditedKeys, v.SinkStarts = nil, nil, false, nil
 	v.Reshaped, v.Rekeyed, v.Refusal = false, nil, nil
