@@ -131,7 +131,7 @@ func TestReplaceLeavesOutNoFurtherRecord(t *testing.T) {
 	}
 }
 
-// TestRefusalIsStored: a late refusal frees the new version, lasts until the query is changed, and lets the old one run.
+// TestRefusalIsStored: a late refusal frees the new version, lasts until the next change, and lets the old one run.
 func TestRefusalIsStored(t *testing.T) {
 	t.Parallel()
 	old, next := named("q", totalOf("")), named("q", totalOf(dividesByA))

@@ -181,7 +181,8 @@ func TestReplaceLeavesOutEarlierRecords(t *testing.T) {
 		defer m.stop()
 		m.create(named("q", wholeRows+`,"aggregate":{"n":"count()"}`+keepsGroups))
 		settle()
-		m.replace(loss.WithConsent(t.Context(), true), named("q", wholeRows+`,"aggregate":{"n":"count()","s":"sum(x)"}`+keepsGroups))
+		next := named("q", wholeRows+`,"aggregate":{"n":"count()","s":"sum(x)"}`+keepsGroups)
+		m.replace(loss.WithConsent(t.Context(), true), next)
 		if got := m.Snapshots.Caveats("q"); len(got) != 1 || !strings.Contains(got[0].Message, "leat_catalog.dead_letters") {
 			t.Errorf("the caveats are %+v", got)
 		}

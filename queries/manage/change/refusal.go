@@ -10,6 +10,7 @@ import (
 	"leat/queries/manage/internal/runner"
 	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
 
@@ -21,8 +22,8 @@ func (rb *rebuilder) refuse(ctx context.Context, q *catalogue.Query, r catalogue
 		if err != nil || now.Revision != q.Revision {
 			return true, nil // the rebuilder notices the change, and examines the query again
 		}
-		e := now.Entry
-		r.Spec, t.Frees = now.Rebuild.Spec, true
+		e, touched := now.Entry, authz.TouchedByVersion(now.Rebuild)
+		r.Spec, r.Topics, r.Subjects, t.Frees = now.Rebuild.Spec, touched.Topics, touched.Subjects, true
 		e.Rebuild, e.Refusal = nil, &r
 		rb.catalogue.PutCleanup(t, now.Rebuild)
 		return false, catalogue.Put(t, e)
@@ -40,7 +41,8 @@ func (rb *rebuilder) endFailedHandover(ctx context.Context, q *catalogue.Query, 
 	if fault.KindOf(cause) != fault.OutOfRange || q.Rebuild.Handover.AllowLoss || writer != "" {
 		return rb.setHalt(ctx, q, false)
 	}
-	return rb.refuse(ctx, q, catalogue.Refusal{Losses: []string{"records have been deleted before the new spec read them"}})
+	const text = "records have been deleted before the new spec read them"
+	return rb.refuse(ctx, q, catalogue.Refusal{Losses: []string{text}})
 }
 
 // awaitsRefusal reports whether v is a new version that endFailedHandover is about to refuse.

@@ -130,7 +130,9 @@ func (a *Audience) Status(s Status) Status {
 	for i := range s.Partitions {
 		s.Partitions[i].HeldBy = s.Partitions[i].HeldBy.Shown(a.CoversName)
 	}
-	if s.Rebuild != nil {
+	if next := s.Rebuild; next != nil && next.Touched.Topics != nil && !a.CoversQuery(next.Touched) {
+		s.Rebuild = nil // a refused spec is no part of the query, and may use other topics
+	} else if next != nil {
 		s.Rebuild = new(a.Status(*s.Rebuild))
 	}
 	return s

@@ -82,3 +82,13 @@ func TestAudienceOfLosses(t *testing.T) {
 		t.Errorf("got %v with %v", got, got.Detail)
 	}
 }
+
+func TestAudienceOfARefusal(t *testing.T) {
+	t.Parallel()
+	for topic, want := range map[string]bool{"shop.in": true, "pay.in": false} {
+		s := Status{Rebuild: &Status{Touched: authz.Touched{Topics: []string{topic}}}}
+		if shown := shopAudience().Status(s).Rebuild != nil; shown != want {
+			t.Errorf("a refused spec over %s is shown: %t", topic, shown)
+		}
+	}
+}

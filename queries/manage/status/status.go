@@ -476,6 +476,7 @@ func refusalStatus(q *catalogue.Query) *Status {
 	return &Status{
 		Name: q.Name, State: runner.StateFailed, Error: err.Error(), Spec: spec.Masked(q.Refusal.Spec),
 		Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs,
+		Touched: authz.Touched{Topics: q.Refusal.Topics, Subjects: q.Refusal.Subjects},
 	}
 }
 

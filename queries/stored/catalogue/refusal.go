@@ -14,6 +14,9 @@ type Refusal struct {
 	Spec   json.RawMessage `json:"spec"`
 	Losses []string        `json:"losses"`
 	Remedy string          `json:"remedy,omitempty"`
+	// Topics and Subjects are those that the spec has used. A token has to cover them to see the refusal.
+	Topics   []string `json:"topics"`
+	Subjects []string `json:"subjects,omitempty"`
 	// Inputs identifies the schemas and definitions with which the spec was planned. With the same ones, it is refused
 	// again without an attempt. Inputs is empty if a request can find the losses by itself.
 	Inputs string `json:"inputs,omitempty"`
