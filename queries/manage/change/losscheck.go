@@ -199,7 +199,7 @@ func (c *lossCheck) reachOfJoins(old *checkpoint.Checkpoint) func(*reject) bool 
 func (c *lossCheck) compareCounters(q *catalogue.Query, old, own *checkpoint.RowCounts, needsAll bool) string {
 	is, was, what := own.Late+own.DeadLettered, old.Late+old.DeadLettered, "records"
 	switch r := &c.rejects; {
-	case is > was && (c.isReader || r.incomplete || r.perRow && needsAll):
+	case is > was && (c.isReader || r.incomplete || r.further > 0 || r.perRow && needsAll):
 	case own.FailedPanes > old.FailedPanes && needsAll:
 		is, was, what = own.FailedPanes, old.FailedPanes, "rows of groups or joins"
 	case own.LateWindows > old.LateWindows && haveSameWindows(q, q.Rebuild):
