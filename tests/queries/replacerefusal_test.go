@@ -17,6 +17,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/manage"
+	"leat/queries/manage/change"
 	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -258,6 +259,28 @@ func (u *unavailableTopic) Partition(name string, p int32) (bus.Partition, error
 		return bus.Partition{}, fault.New(fault.Unavailable, "no_quorum", "no quorum")
 	}
 	return u.Bus.Partition(name, p)
+}
+
+// TestLostQuorumIsNoLoss: a check that cannot be made is a reason to try again, and not to consent.
+func TestLostQuorumIsNoLoss(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, "json", func(t *testing.T) {
+		topics := &unavailableTopic{Bus: querytest.Bus(t, riskyRecords)}
+		m := startManager(t, topics.Bus, "one", func(c *manage.ManagerConfig) { c.Topics = topics })
+		defer m.stop()
+		m.create(named("q", totalOf("")))
+		settle()
+		topics.isDown.Store(true)
+		next := []byte(named("q", totalOf(`,"c":"count()"`)))
+		_, _, _, replaced := m.Changes.Replace(t.Context(), next)
+		_, redefined := m.Changes.Redefine(t.Context(), change.Redefinition{Name: "q", Spec: next})
+		_, _, _, rebuilt := m.Changes.Rebuild(t.Context(), next)
+		for _, err := range []error{replaced, redefined, rebuilt, m.Changes.Restart(t.Context(), "q")} {
+			if fault.KindOf(err) != fault.Unavailable {
+				t.Errorf("got %v", err)
+			}
+		}
+	})
 }
 
 // TestRecoveredRecords: they reach the readers, and the user is told if a sink keeps final rows without them.

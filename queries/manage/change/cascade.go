@@ -351,11 +351,13 @@ func (c *cascade) rebuild(q, newVersion *catalogue.Query, dueToChange bool) erro
 	}
 	if isChecked := newVersion.Handover != nil || q == c.root && c.recomputesRoot; dueToChange && !isChecked {
 		switch lost := c.losses.Of(q, newVersion, c.change.Topic); {
-		case lost == "":
+		case lost.Text == "":
 		case loss.Allowed(c.ctx):
-			c.accepted = append(c.accepted, sweep.Warning(q.Name, lost))
+			c.accepted = append(c.accepted, sweep.Warning(q.Name, lost.Text))
+		case lost.Err != nil:
+			return sweep.LossList{lost}.Err()
 		default:
-			c.obstacles = append(c.obstacles, c.lossObstacle(q, lost))
+			c.obstacles = append(c.obstacles, c.lossObstacle(q, lost.Text))
 			return nil
 		}
 	}

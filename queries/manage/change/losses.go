@@ -21,8 +21,11 @@ type forfeit struct {
 	warnings spec.Warnings  // about both, and about other effects, for a change that is made
 }
 
-// check returns the error of loss.Check. remedy may be "".
+// check returns the error of loss.Check, or that of sweep.LossList.Err. remedy may be "".
 func (f forfeit) check(ctx context.Context, remedy string) error {
+	if err := f.losses.Err(); err != nil && !loss.Allowed(ctx) {
+		return err
+	}
 	_, err := loss.Check(ctx, loss.Damage{Action: f.action, Losses: f.losses.Texts(), Remedy: remedy})
 	return err
 }

@@ -75,7 +75,7 @@ func (r *request) prepareRebuild(
 	r.lost = f.losses
 	switch err := f.check(ctx, rebuildRemedy(q, built, f)); {
 	case err == nil, hasSpecOf(q.Rebuild, built) && q.Rebuild.Handover == nil && shard == q.Rebuild.Shard: // a retry
-	case r.onlyResends(ctx, q, built, next):
+	case r.onlyResends(ctx, q, built, next) && f.losses.Err() == nil:
 		r.existing, r.notes = true, notRebuiltWarning(err)
 		if spec.Differences(q.Spec, r.text) == nil {
 			e.Text = originalText(r.body)

@@ -90,7 +90,7 @@ func (s *Service) checkContinues(ctx context.Context, q *catalogue.Query, newEnt
 // IsReproducible reports whether q has no sink, and q and its dependents can be recomputed without losing rows.
 func (s *Service) IsReproducible(q *catalogue.Query) bool {
 	all, err := s.catalogue.WithDependents([]string{q.Name})
-	loses := func(v *catalogue.Query) bool { return s.losses.Of(v, v, "") != "" }
+	loses := func(v *catalogue.Query) bool { return s.losses.Of(v, v, "").Text != "" }
 	return err == nil && len(q.Sinks) == 0 && !slices.ContainsFunc(all, loses)
 }
 

@@ -99,7 +99,7 @@ func (r *request) prepareReplace(
 		return true, err
 	}
 	r.lost = f.all()
-	if err := f.check(ctx, ""); err != nil && (!isSame || q.Rebuild != nil) {
+	if err := f.check(ctx, ""); err != nil && (!isSame || q.Rebuild != nil || fault.Retryable(err)) {
 		return true, err
 	} else if err != nil {
 		r.notes = notRebuiltWarning(err)

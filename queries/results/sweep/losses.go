@@ -118,15 +118,17 @@ func (l Losses) sweptKeys(q, next *catalogue.Query) (warnings spec.Warnings) {
 	return warnings
 }
 
-// Of says what is lost if next replaces the current version of q, or returns "". That is a record which the current
-// version has read and next cannot read, or the guarantee that a sink gets each row once. The records of the topic
-// erased do not count, because the caller deletes them on purpose. What it cannot read counts as a loss.
-func (l Losses) Of(q, next *catalogue.Query, erased string) string {
+// Of says what is lost if next replaces the current version of q, or returns the zero Loss. That is a record which the
+// current version has read and next cannot read, or the guarantee that a sink gets each row once. The records of the
+// topic erased do not count, because the caller deletes them on purpose.
+func (l Losses) Of(q, next *catalogue.Query, erased string) Loss {
 	records, repeats := l.of(q, next, erased, nil)
 	if records.Text != "" && repeats != "" {
-		return records.Text + ", and " + repeats
+		records.Text += ", and " + repeats
+	} else if repeats != "" {
+		return Repetition(repeats)
 	}
-	return cmp.Or(records.Text, repeats)
+	return records
 }
 
 // MissingRecords says why a new run of q could not read all records that q has read, or returns "".
