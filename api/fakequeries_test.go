@@ -126,6 +126,8 @@ func (f *fakeQueries) Change(_ context.Context, how change.Method, body []byte) 
 
 func (f *fakeQueries) AwaitReplacement(context.Context, string) (bool, error) { return true, nil }
 
+func (f *fakeQueries) ReplacementWarnings(string) spec.Warnings { return nil }
+
 func (f *fakeQueries) Assess(_ context.Context, _ change.Method, body []byte) (change.Assessment, spec.Warnings, error) {
 	_, err := f.parse(body)
 	return change.Assessment{}, nil, err

@@ -81,6 +81,7 @@ func (h *Handler) changeSpec(req *transport.Request, name string, how change.Met
 		ctx, cancel := context.WithTimeout(req.Deadline(), replacementWait)
 		defer cancel()
 		rebuilding, err = h.queries.Changes.AwaitReplacement(ctx, name)
+		c.Warnings = append(c.Warnings, h.queries.Changes.ReplacementWarnings(name)...)
 	}
 	if how != change.Cheapest {
 		auditQuery(req, how.Action(), name, err)

@@ -54,6 +54,8 @@ type Changes interface {
 	Change(ctx context.Context, how change.Method, body []byte) (change.Changed, error)
 	// AwaitReplacement waits until a replacement has taken over or is refused, or until ctx ends.
 	AwaitReplacement(ctx context.Context, name string) (rebuilding bool, err error)
+	// ReplacementWarnings returns what a replacement has found out about late rows and dead letters, once it is complete.
+	ReplacementWarnings(name string) spec.Warnings
 	// Assess is the dry run of Change.
 	Assess(ctx context.Context, how change.Method, body []byte) (change.Assessment, spec.Warnings, error)
 	// BrokenViews returns a warning for each view of SQL that an edit or the deletion of a query has broken.

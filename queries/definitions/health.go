@@ -71,6 +71,9 @@ func (r *run) warnOfQueries(ctx context.Context, cluster *site) {
 		case stale != nil && !stale.Delays() && !isReplaced:
 			r.warn(audience.Text(fmt.Sprintf("query %q is stale: %s; %s", name, stale.Message, stale.Advice)))
 		}
+		for _, text := range cluster.queries.Changes.ReplacementWarnings(name) {
+			r.warn(audience.Text(fmt.Sprintf("query %q: %s", name, text)))
+		}
 		if q, err := cluster.queries.SQL.Query(ctx, name); err == nil && status.Rebuild == nil {
 			for _, text := range monitor.Messages(monitor.LeftOut(monitor.SubjectOf(q), &status.Rows)) {
 				r.warn(text)

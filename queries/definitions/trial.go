@@ -143,7 +143,7 @@ func (t *trial) tryOne(ctx context.Context, s *step) error {
 		return err
 	}
 	after, err := s.show(ctx, t.site)
-	if before != after || result.Awaited != nil {
+	if before != after || result.Awaited != nil || result.DropsRefusal {
 		t.needed, t.awaited = append(t.needed, s), append(t.awaited, result.Awaited...)
 	}
 	t.warnOf(s, result.Warnings)

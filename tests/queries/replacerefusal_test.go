@@ -139,6 +139,7 @@ func TestRefusalIsStored(t *testing.T) {
 	for name, cancel := range map[string]func(*managed) error{
 		"an edit":       func(m *managed) error { _, err := m.edit(old); return err },
 		"a replacement": func(m *managed) error { _, err := m.startReplacing(old); return err },
+		"a definition":  func(m *managed) error { return m.redefine("q", old) },
 	} {
 		inVirtualTime(t, name, func(t *testing.T) {
 			b := querytest.Bus(t, riskyRecords)
@@ -158,6 +159,7 @@ func TestRefusalIsStored(t *testing.T) {
 				t.Fatalf("the status is %+v, %+v", s, s.Rebuild)
 			}
 			m.wantNoReplace(next, loss.CodeRows, refusal.Error())
+			wantRowsLost(t, m.redefine("q", next), refusal.Error())
 			_, err := m.Changes.AwaitSwitch(t.Context(), []string{"q"})
 			wantRowsLost(t, err, refusal.Error())
 			if err := cancel(m); err != nil || m.status("q").Rebuild != nil {

@@ -71,6 +71,9 @@ func (e *execution) redefine(ctx context.Context, kind sql.ObjectKind, change ch
 		e.notify("the change rebuilds " + listed(others))
 	}
 	err = e.awaitSwitch(ctx, result.Awaited)
+	for _, name := range result.Awaited {
+		e.warn(AudienceOf(e.Guard, e.queries).Texts(e.queries.Changes.ReplacementWarnings(name))...)
+	}
 	// A statement that has taken a name cannot be repeated to wait again.
 	if change.Declare != nil && !change.Replace && hasState(err, sqlstate.QueryCanceled) {
 		e.warn(sqlstate.As(err).Message)

@@ -82,6 +82,7 @@ func (c *cascade) choose(q *catalogue.Query, text []byte) (e catalogue.Entry, er
 			e = withHandover(q, c.repeatedHandover(q))
 		}
 		cmp.Or(e.Rebuild, &e.Version).Spec = own
+		e.Refusal, c.result.DropsRefusal = nil, q.Refusal != nil
 		return e, nil
 	}
 	e = c.withoutRebuild(c.txn, q)

@@ -67,6 +67,8 @@ type Redefined struct {
 	// Rebuilt, and any affected query whose rebuild was already in progress.
 	Awaited  []string
 	Warnings spec.Warnings
+	// DropsRefusal means that the query has the spec, and that the refusal of another one has been removed.
+	DropsRefusal bool
 	// Assessment is set in a DryRun, if Redefinition.Spec changes what the query computes.
 	Assessment *Assessment
 }

@@ -150,7 +150,7 @@ func (c *cascade) withNewNames(q *catalogue.Query, text []byte) (e catalogue.Ent
 		return e, false
 	}
 	e = q.Entry
-	e.Spec, e.SQL = text, q.SQL.WithNewNames(c.resolvesToQuery)
+	e.Spec, e.SQL, e.Refusal = text, q.SQL.WithNewNames(c.resolvesToQuery), nil
 	old, errOld := c.catalogue.Compile(c.ctx, q)
 	p, err := c.catalogue.Compile(c.ctx, q.WithEntry(e))
 	if errOld != nil || err != nil || !p.ComputesLike(old) {

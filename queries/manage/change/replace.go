@@ -407,7 +407,10 @@ func (c *cascade) addHandoverIfNeeded(q *catalogue.Query, v *catalogue.Version, 
 	} else if err != nil {
 		return err
 	}
-	h, losses, minor, err := c.planHandover(loss.WithConsent(authz.Unrestricted(c.ctx), false), q, built, next)
+	if err := storedRefusal(q, built, next); err != nil && !loss.Allowed(c.ctx) && c.isAuthorized(q) {
+		return err
+	}
+	h, losses, minor, err := c.planHandover(authz.Unrestricted(c.ctx), q, built, next)
 	if fault.KindOf(err) == fault.Conflict || isRefusal(err) {
 		return nil
 	}
