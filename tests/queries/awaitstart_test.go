@@ -22,7 +22,7 @@ func TestAwaitBegin(t *testing.T) {
 		m.wantResults(`{"v":2}`)
 
 		m.stop()
-		if err := m.Changes.Restart(t.Context(), "q"); err != nil {
+		if err := m.restartAnyway(t.Context(), "q"); err != nil {
 			t.Fatal(err)
 		}
 		if m.Changes.AwaitBegin(t.Context(), "q") == nil {

@@ -55,7 +55,7 @@ func TestAggregateAddedToTotals(t *testing.T) {
 		if _, err := m.edit(totalsOf(`"sales":"count()"`)); fault.CodeOf(err) != codeHasReaders {
 			t.Errorf("removing an aggregate that another query reads: %v", err)
 		}
-		m.must(m.Changes.Restart)
+		m.must(m.restartAnyway)
 		m.wantTable("q", `{"k":"a","sales":2,"cents":150}`, `{"k":"b","sales":1,"cents":200}`)
 		if since := m.status("q").CountsSince; since != nil {
 			t.Errorf("after a restart, the query counts since %v", since)
@@ -87,7 +87,7 @@ func TestAverageAddedInSQL(t *testing.T) {
 		querytest.Append(t, m.bus, 0, `{"k":"a","v":40}`, `{"k":"a","v":50}`)
 		m.wantTable("q", `{"key":"a","spread":25,"mean":30,"s":220}`, `{"key":"b","spread":null,"mean":null,"s":200}`)
 		m.wantRebuild(sqlSpec("q", `SELECT w, sum(v) AS s FROM "in" GROUP BY w`, `"max_disk_bytes":"1GiB"`), "/sql")
-		m.must(m.Changes.Restart)
+		m.must(m.restartAnyway)
 		m.wantTable("q", `{"key":"a","spread":984,"mean":44,"s":220}`, `{"key":"b","spread":0,"mean":200,"s":200}`)
 	})
 }
@@ -310,7 +310,7 @@ func TestLimitsOfPlaces(t *testing.T) {
 		m.wantRebuild(sums(127, 1), "/aggregate")
 		m.mustEdit(strings.Replace(sums(126, 1), `"s":"sum(v)",`, "", 1))
 		m.wantTable("q", `{"k":"a","x0":127}`, `{"k":"b","x0":null}`)
-		m.must(m.Changes.Restart)
+		m.must(m.restartAnyway)
 		for i := range 5 {
 			m.mustEdit(strings.Replace(sums(1000+51*i, 51), `"s":"sum(v)",`, "", 1))
 		}

@@ -139,7 +139,7 @@ func TestRestartAfterARename(t *testing.T) {
 				s.mustEdit(named("q", fmt.Sprintf(members, "coupon")))
 				s.register("in", versions[2])
 				s.send(thirdOrder)
-				s.must(s.Changes.Restart)
+				s.must(s.restartAnyway)
 				s.wantResults(`{"who":"ann","x":null}`, `{"who":"ann","x":"FALL"}`)
 			})
 		}

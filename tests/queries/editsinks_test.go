@@ -70,7 +70,7 @@ func TestEditOfASink(t *testing.T) {
 					s.t.Errorf("sinks %+v", st.Sinks)
 				}
 
-				s.call(s.Changes.Restart)
+				s.call(s.restartAnyway)
 				s.wantRecords("out", row(2), row(6), row(1), row(2), row(3), row(4), row(5), row(6))
 			})
 		})

@@ -219,7 +219,7 @@ func TestFirstReadOfANewVersion(t *testing.T) {
 			}
 			b.trimAtRead(2)
 			ctx, call := t.Context(), m.Changes.Rebuild
-			if c.allowLoss {
+			if c.allowLoss || c.trimmed && !c.replace {
 				ctx = loss.WithConsent(ctx, true)
 			}
 			if c.replace {

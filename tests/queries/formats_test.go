@@ -60,7 +60,7 @@ func TestTopicEvolves(t *testing.T) {
 		if err != nil || !strings.Contains(string(plan), "format: avro, schema in-value version 1") {
 			t.Errorf("plan %s, %v", plan, err)
 		}
-		m.must(m.Changes.Restart)
+		m.must(m.restartAnyway)
 		if plan, err = m.Status.Plan(t.Context(), "q", "text"); err != nil || !strings.Contains(string(plan), "format: avro, schema in-value version 2") {
 			t.Errorf("plan after a restart of the query %s, %v", plan, err)
 		}

@@ -12,11 +12,13 @@ import (
 
 	"leat/connectors"
 	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/spec"
 )
 
 func (m *managed) must(call func(context.Context, string) error) {
@@ -25,6 +27,16 @@ func (m *managed) must(call func(context.Context, string) error) {
 		m.t.Fatal(err)
 	}
 	synctest.Wait()
+}
+
+// restartAnyway restarts a query, with consent to the rows that this loses or repeats.
+func (m *managed) restartAnyway(ctx context.Context, name string) error {
+	return m.Changes.Restart(loss.WithConsent(ctx, true), name)
+}
+
+// rebuildAnyway is like restartAnyway for a rebuild.
+func (m *managed) rebuildAnyway(ctx context.Context, body []byte) (string, spec.Warnings, bool, error) {
+	return m.Changes.Rebuild(loss.WithConsent(ctx, true), body)
 }
 
 // TestPause: a paused query does nothing, also after a restart of the process, and resumes where it stopped.
@@ -73,7 +85,7 @@ func TestRestartResetsState(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.must(m.Changes.Pause)
-		m.must(m.Changes.Restart)
+		m.must(m.restartAnyway)
 		after := m.wantResults(`{"k":"a","n":1,"window_start":0,"window_end":10}`)
 		if after.Run == before.Run {
 			t.Error("the runs cannot be told apart")

@@ -50,7 +50,7 @@ func TestInferredMessageIsKept(t *testing.T) {
 			edited := []byte(`{"name":"q",` + filtered + `}`)
 			_, _, _, err := m.Changes.Edit(t.Context(), edited)
 			check("an edit", "1", err)
-			m.must(m.Changes.Restart)
+			m.must(m.restartAnyway)
 			check("a restart", "2", nil)
 			p, _ := m.planAndRebuild(edited)
 			if got := p.Sources[0].Protobuf().Inferred; got != "Order" || len(p.Row.Fields) != 1 {

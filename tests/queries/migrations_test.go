@@ -179,7 +179,7 @@ func TestAdviceAfterAChange(t *testing.T) {
 			s.wantTable("q", before...)
 			advice, follow := editIt, s.Changes.Replace
 			if strings.HasSuffix(c.members, `"sink":{"topic":"out"}`) { // it would miss the changes since the migration
-				advice, follow = rebuildQ, s.Changes.Rebuild
+				advice, follow = rebuildQ, s.rebuildAnyway
 			}
 			if w := s.status("q").Waiting; len(w) != 1 || !strings.Contains(w[0].Advice, advice) ||
 				!strings.Contains(w[0].Message+w[0].Advice, c.reason) {
@@ -286,7 +286,7 @@ func TestMoreDigits(t *testing.T) {
 					stopped = named("w", followed)
 				}
 				s.wantNoReplace(stopped, "rows_lost", "")
-				s.check(s.send(s.Changes.Rebuild, stopped))
+				s.check(s.send(s.rebuildAnyway, stopped))
 				s.wantTable("q", `{"id":1,"v":1.50}`, `{"id":2,"v":123456.78}`)
 			}
 			if err := s.Changes.Delete(t.Context(), "q"); err != nil {

@@ -139,7 +139,7 @@ func TestTableWithoutItsBeginning(t *testing.T) {
 			if s := m.status("q"); hasWarning(s.Warnings, deleted) {
 				t.Errorf("%s has read all records, and warns %q", members, s.Warnings)
 			}
-			m.must(m.Changes.Restart)
+			m.must(m.restartAnyway)
 			answer, err := m.Changes.Validate(t.Context(), []byte(text))
 			for where, warnings := range map[string][]string{"answer": answer, "status": m.status("q").Warnings} {
 				if warned := hasWarning(warnings, "table lacks"); err != nil || warned != (want != "") || warned && !hasWarning(warnings, want) {

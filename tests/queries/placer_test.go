@@ -105,7 +105,7 @@ func TestRebuildMovesAQuery(t *testing.T) {
 		sinks := b.Sinks()
 		one, two := startPair(t, b, func(c *manage.ManagerConfig) { c.Sinks = sinks })
 		one.on("one", one.Changes.Create, withSink(liveSpec))
-		one.on("two", one.Changes.Rebuild, withSink(rebuiltSpec))
+		one.on("two", one.rebuildAnyway, withSink(rebuiltSpec))
 		one.wantNode("q", "two")
 		querytest.Append(t, b, 0, `{"t":41,"k":"a"}`)
 		check := func() {
@@ -160,7 +160,7 @@ func TestEachNodeTrimsItsOwnVersions(t *testing.T) {
 		})
 		const text = `{"name":"q","source":{"topic":"in"}}`
 		one.on("one", one.Changes.Create, text)
-		one.on("two", one.Changes.Rebuild, text)
+		one.on("two", one.rebuildAnyway, text)
 		b.Pass(120_000)
 		time.Sleep(time.Minute)
 		if q, err := one.catalogue.Find("q"); err != nil || len(q.Earlier) != 0 || q.Before[output.Results] != 1 {
@@ -184,7 +184,7 @@ func TestSinkFollowsAnEarlierVersionToANewShard(t *testing.T) {
 		one, two := startPair(t, b, withWebhooks(b, allowed))
 		text := `{"name":"q","source":{"topic":"in"},"sink":{"webhook":"` + server.URL + `"}}`
 		one.on("one", one.Changes.Create, text)
-		one.on("two", one.Changes.Rebuild, text)
+		one.on("two", one.rebuildAnyway, text)
 		one.move(b, func() {})
 		to.answer(http.StatusOK)
 		time.Sleep(time.Minute)
@@ -210,7 +210,7 @@ func TestRefusedRowsFollowAMovedQuery(t *testing.T) {
 		one, _ := startPair(t, b, withWebhooks(b, allowed))
 		spec := `{"name":"q","source":{"topic":"in"},"sink":{"webhook":"` + server.URL + `"}}`
 		one.on("one", one.Changes.Create, spec)
-		one.on("two", one.Changes.Rebuild, spec)
+		one.on("two", one.rebuildAnyway, spec)
 		to.answer(http.StatusBadRequest)
 		time.Sleep(10 * time.Minute)
 		one.wantNode("q", "two")
@@ -237,7 +237,7 @@ func TestRebuildOnAStandIn(t *testing.T) {
 		})
 		one.on("two", one.Changes.Create, liveSpec)
 		one.wantNode("q", "one")
-		one.on("one", one.Changes.Rebuild, liveSpec)
+		one.on("one", one.rebuildAnyway, liveSpec)
 		one.wantNode("q", "two")
 	})
 }

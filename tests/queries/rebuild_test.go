@@ -35,7 +35,7 @@ func withSink(spec string) string {
 // rebuild gives "q" another spec and lets a few seconds of the bubble pass.
 func (m *managed) rebuild(spec string) (existing bool, err error) {
 	m.t.Helper()
-	_, _, existing, err = m.Changes.Rebuild(m.t.Context(), []byte(spec))
+	_, _, existing, err = m.rebuildAnyway(m.t.Context(), []byte(spec))
 	time.Sleep(3 * time.Second)
 	synctest.Wait()
 	return existing, err
@@ -460,7 +460,7 @@ func TestRestartDuringRebuild(t *testing.T) {
 		if _, err := m.rebuild(strings.Replace(spec, `{"a"`, `{"b"`, 1)); err != nil {
 			t.Fatal(err)
 		}
-		m.must(m.Changes.Restart)
+		m.must(m.restartAnyway)
 		time.Sleep(10 * time.Second)
 		b.Interfere(nil)
 		time.Sleep(time.Minute)

@@ -329,7 +329,7 @@ func TestPlainProtobufKeepsKeysApart(t *testing.T) {
 			s.restart()
 			s.put("in", `{"at":1700000000.123456782}`, "\x08\x02\x10\x07")
 			s.wantView(`{"a":1}`, `{"a":2}`)
-			s.must(s.Changes.Restart)
+			s.must(s.restartAnyway)
 			s.wantView(`{"a":1}`, `{"a":2}`)
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/internal/fault"
 	"leat/internal/loss"
 	"leat/log"
 	"leat/log/bus"
@@ -17,7 +18,6 @@ import (
 	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/sql/sqlstate"
 	"leat/queries/stored/catalogue"
 )
 
@@ -158,7 +158,7 @@ func TestNoHandoverIsRefused(t *testing.T) {
 	}
 	rebuildSlowly := func(m *managed, name, text string) {
 		pause(m, name)
-		if _, _, _, err := m.Changes.Rebuild(m.t.Context(), []byte(text)); err != nil {
+		if _, _, _, err := m.rebuildAnyway(m.t.Context(), []byte(text)); err != nil {
 			m.t.Fatal(err)
 		}
 	}
@@ -257,8 +257,7 @@ func TestRedefineAfterAnEmptyBackfill(t *testing.T) {
 	})
 }
 
-// TestRedefineWithASeam: a statement does not replace a query whose sink could get rows twice, and names the call that
-// can.
+// TestRedefineWithASeam: a statement does not replace a query whose sink could get rows twice.
 func TestRedefineWithASeam(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, "a step that waits", func(t *testing.T) {
@@ -269,8 +268,8 @@ func TestRedefineWithASeam(t *testing.T) {
 		m.create(named("q", members))
 		settle()
 		next := named("q", members+`,"distinct":{"by":["k"],"within":"1h"}`)
-		if refusal := sqlstate.As(m.redefine("q", next)); refusal == nil || !strings.Contains(refusal.Hint, "state=replace") {
-			t.Fatalf("got %+v", refusal)
+		if err := m.redefine("q", next); fault.CodeOf(err) != loss.CodeRows {
+			t.Fatalf("got %v", err)
 		}
 		m.wantNoReplace(next, "rows_lost", "may get the latest rows twice")
 		m.replace(loss.WithConsent(t.Context(), true), next)

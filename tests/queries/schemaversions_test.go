@@ -190,7 +190,7 @@ func TestAdviceForARefusedWiderType(t *testing.T) {
 			for _, refusals := range [][]string{{"the type has changed"}, nil} {
 				s.wantWarning(`"out-value": the type has changed; to write such rows, let the subject accept that version`)
 				s.registry.Refuse(refusals...)
-				s.must(s.Changes.Restart)
+				s.must(s.restartAnyway)
 				s.send()
 			}
 			querytest.WantRows(t, "rows", s.sinkRows(), `{"v":1.5}`)

@@ -110,7 +110,7 @@ func TestFilesGiveThePresentRows(t *testing.T) {
 
 				m.must(m.Changes.Pause)
 				putRows(t, b, 3, 99, 1, 13)
-				m.must(m.Changes.Restart)
+				m.must(m.restartAnyway)
 				putRows(t, b)
 				putRows(t, b, 1, 14)
 				l.wantPresent(t, c.key, "14", "41", "45")
@@ -206,7 +206,7 @@ func TestRestartKeepsColumnsAndFolders(t *testing.T) {
 		putRows(t, b)
 		m.must(m.Changes.Pause)
 		putRows(t, b, 1, 99, 2, 2)
-		m.must(m.Changes.Restart)
+		m.must(m.restartAnyway)
 		putRows(t, b)
 		l.want(t, `q/g=7/q-0 {"_op":"upsert","_offset":0,"id":1,"v":0.5,"w":"x"}`,
 			`q/g=1/q-1 {"_op":"upsert","_offset":1,"id":2,"v":2,"w":null}`,
@@ -246,7 +246,7 @@ func TestSweepOfFilesExactlyOnce(t *testing.T) {
 			}
 			return fakebus.Pass
 		})
-		m.must(m.Changes.Restart)
+		m.must(m.restartAnyway)
 		time.Sleep(20 * time.Minute)
 		if deletions := l.wantPresent(t, []string{"k"}, "12", "41"); deletions != 3 || ends == 0 {
 			t.Errorf("three rows were deleted %d times, after %d lost ends of the sweep", deletions, ends)
@@ -270,14 +270,14 @@ func TestWarningsAboutFilesOutlastRestarts(t *testing.T) {
 			querytest.Append(t, b, 0, `{"id":1,"g":"a","w":1}`)
 			putRows(t, b)
 			for range 2 {
-				m.must(m.Changes.Restart)
+				m.must(m.restartAnyway)
 				putRows(t, b)
 				m.wantSinkWarning("q", c.want)
 			}
 			if err := os.RemoveAll(filepath.Join(string(l), "q")); err != nil {
 				t.Fatal(err)
 			}
-			m.must(m.Changes.Restart)
+			m.must(m.restartAnyway)
 			putRows(t, b)
 			m.wantSinkWarning("q", "")
 		})

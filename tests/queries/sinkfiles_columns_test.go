@@ -220,7 +220,7 @@ func TestCompressedFiles(t *testing.T) {
 			} else if text, err := compression.Method(c.method).Unpack(nil, content, 1<<20, nil); string(text) != plain[c.format] {
 				t.Errorf("%s has %d bytes: %v", name, len(text), err)
 			}
-			m.must(m.Changes.Restart)
+			m.must(m.restartAnyway)
 			m.wantSinkWarning("q", "an earlier run")
 		})
 	}

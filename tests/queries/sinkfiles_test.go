@@ -342,7 +342,7 @@ func TestFilesOfOtherRuns(t *testing.T) {
 		query, warning string
 		again          func(m *managed)
 	}{
-		{"q", "an earlier run", func(m *managed) { m.must(m.Changes.Restart) }},
+		{"q", "an earlier run", func(m *managed) { m.must(m.restartAnyway) }},
 		{"q", "an earlier run", func(m *managed) { m.must(m.Changes.Delete); m.create(spec) }},
 		{"r", `1 in all: query "q" wrote there too`, func(m *managed) { m.create(strings.Replace(spec, `"q"`, `"r"`, 1)) }},
 	} {

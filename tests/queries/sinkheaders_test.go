@@ -157,7 +157,7 @@ func TestSinkKeepsKeysOfATable(t *testing.T) {
 
 			s.must(s.Changes.Pause)
 			s.put("in", string(a), "")
-			s.must(s.Changes.Restart) // the new run never has the row, so only the sweep can delete it
+			s.must(s.restartAnyway) // the new run never has the row, so only the sweep can delete it
 			s.wantWritten(first, headedRecord(b, ""), second, headedRecord(a, ""))
 		})
 	}

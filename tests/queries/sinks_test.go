@@ -88,7 +88,7 @@ func TestSinkGone(t *testing.T) {
 				m.stop()
 				m = sinkManager(t, b, b.Sinks(), owner)
 			}
-			m.must(m.Changes.Restart)
+			m.must(m.restartAnyway)
 			synctest.Wait()
 			if n := len(querytest.Records(t, b, "out", 0)); n != 2 {
 				t.Errorf("%d records after a restart", n)

@@ -102,7 +102,7 @@ func TestSQLKeepsItsTables(t *testing.T) {
 			s.wantTable("q", `{"k":"a","top":20,"n":3}`)
 			dead, err := fetchtest.DeadLetters(s.Logs, "q", 0, 10)
 			s.wantError(fmt.Errorf("%s %v", dead.Rows, err), "20.5 is not a value of type bigint")
-			s.must(s.Changes.Restart)
+			s.must(s.restartAnyway)
 		}
 		s.check(s.send(s.Changes.Rebuild, text))
 		s.wantTable("q", `{"k":"a","top":20.5,"n":4}`)

@@ -123,7 +123,7 @@ func TestTroubleWithoutASource(t *testing.T) {
 			leaders.move("a node that does not run it")
 			synctest.Wait()
 			s.check(s.bus.Trim("in", 1, 1)) // so the query finds its topic empty, and has read all there is
-			s.check(s.nodes[0].Changes.Restart(s.Context(), "q"))
+			s.check(s.nodes[0].restartAnyway(s.Context(), "q"))
 			time.AfterFunc(time.Second, func() { leaders.move("one") })
 			s.pause("q")
 			time.Sleep(time.Minute)

@@ -118,7 +118,7 @@ func TestPairsOfRelease06(t *testing.T) {
 		text := named("q", pairedCounts+emitChanges)
 		m.createAs06(text)
 		m.wantResults(`{"n":1}`)
-		m.must(m.Changes.Restart)
+		m.must(m.restartAnyway)
 		m.wantResults(`{"n":1}`)
 		wantJoins(t, m, `null`)
 		if _, err := m.rebuild(text); err != nil {

@@ -82,7 +82,7 @@ func testConstraints(
 		runSweepCase(s, func(s *swept) int {
 			s.call(s.Changes.Pause)
 			s.put(1, 100, 7, 10)
-			s.call(s.Changes.Restart)
+			s.call(s.restartAnyway)
 			return 6
 		})
 		// A pump of the old run that is still open finds that it has nothing to write.
@@ -120,7 +120,7 @@ func testConstraints(
 			t.Errorf("the dead letters are %s, %v", dead.Rows, err)
 		}
 		database.Query(t, "delete from lines")
-		s.call(s.Changes.Restart)
+		s.call(s.restartAnyway)
 		s.wantView(1)
 	})
 	t.Run("a user who may not create tables or delete rows", func(t *testing.T) {

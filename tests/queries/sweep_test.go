@@ -133,7 +133,7 @@ func (s *swept) send(rebuild bool, members, key string) {
 	s.t.Helper()
 	call := s.Changes.Create
 	if rebuild {
-		call = s.Changes.Rebuild
+		call = s.rebuildAnyway
 	}
 	_, _, _, err := call(s.t.Context(), []byte(`{"name":"q",`+members+`,"sink":`+s.to.sink(key)+`}`))
 	s.must(err)
@@ -197,13 +197,13 @@ var sweepCases = map[string]func(s *swept) int{
 	"restart after a deletion during a pause": func(s *swept) int {
 		s.call(s.Changes.Pause)
 		s.put(1, 100, 2, 100, 3, 31)
-		s.call(s.Changes.Restart)
+		s.call(s.restartAnyway)
 		return 4
 	},
 	"restart with an empty view": func(s *swept) int {
 		s.call(s.Changes.Pause)
 		s.put(1, 100, 2, 100, 3, 100, 4, 100, 5, 100, 6, 100)
-		s.call(s.Changes.Restart)
+		s.call(s.restartAnyway)
 		return 0
 	},
 	"rebuild": func(s *swept) int {
@@ -222,9 +222,9 @@ var sweepCases = map[string]func(s *swept) int{
 		s.call(s.Changes.Pause)
 		s.put(1, 100)
 		s.stop()
-		s.call(s.Changes.Restart, s.Changes.Restart)
+		s.call(s.restartAnyway, s.restartAnyway)
 		s.send(true, below(55), `"id"`)
-		s.call(s.Changes.Restart)
+		s.call(s.restartAnyway)
 		s.start(s.bus)
 		s.send(true, below(45), `"id"`)
 		return 3
@@ -245,7 +245,7 @@ var sweepCases = map[string]func(s *swept) int{
 		s.put(1, 100, 2, 21, 7, 70)
 		s.wantView(6, foreignRow)
 		s.put(8, 80)
-		s.call(s.Changes.Restart)
+		s.call(s.restartAnyway)
 		s.wantView(7, foreignRow)
 		s.stop()
 		s.start(restored)
@@ -327,7 +327,7 @@ func TestSweepSurvives(t *testing.T) {
 				return fakebus.Pass
 			})
 			defer s.bus.Interfere(nil)
-			s.call(s.Changes.Restart)
+			s.call(s.restartAnyway)
 			s.await("the new run has begun", func() bool { return slices.Contains(s.to.rows(s), `{"id":2,"v":22}`) })
 			for _, t := range late {
 				if _, err := s.bus.Transact(s.t.Context(), t); !bus.IsFenced(err) {
@@ -339,7 +339,7 @@ func TestSweepSurvives(t *testing.T) {
 		"failures": func(s *swept) int {
 			s.call(s.Changes.Pause)
 			s.put(1, 100, 2, 100)
-			s.call(s.Changes.Restart)
+			s.call(s.restartAnyway)
 			outcomes := []fakebus.Outcome{fakebus.LostUnknown, fakebus.Pass, fakebus.AppliedUnknown, fakebus.Pass, fakebus.DelayedUnknown}
 			s.bus.Interfere(func(call int, _ bus.Txn) fakebus.Outcome {
 				if call > 40 {
@@ -370,7 +370,7 @@ func TestSweepSurvives(t *testing.T) {
 			s.call(s.Changes.Pause)
 			s.put(1, 100)
 			s.stop()
-			s.move(s.bus, func() { s.call(s.Changes.Restart) })
+			s.move(s.bus, func() { s.call(s.restartAnyway) })
 			s.start(s.bus)
 			return 5
 		},
@@ -393,7 +393,7 @@ func TestSweepSurvives(t *testing.T) {
 				e.Release = ""
 				return false, catalogue.Put(t, e)
 			}))
-			s.call(s.Changes.Restart)
+			s.call(s.restartAnyway)
 			return 5
 		},
 	}
@@ -424,7 +424,7 @@ func TestSweepWaitsForTheNewRun(t *testing.T) {
 				before := s.to.rows(s)
 				s.put(8, 41)
 				querytest.Append(s.t, s.bus, 1, "broken") // so the partition is not idle when the new run begins
-				s.call(s.Changes.Restart)
+				s.call(s.restartAnyway)
 				time.Sleep(2 * time.Second)
 				if logs := s.bus.InternalTopics(); logs["$results/1"] != 0 && logs["$state/1"] != 0 {
 					s.t.Errorf("the state of the old run is kept: %v", logs)
@@ -458,7 +458,7 @@ func TestSweepWaitsForTheWriter(t *testing.T) {
 		s.option = func(c *manage.ManagerConfig) { c.Docs = slowDocs{s.bus, &down} }
 		down.Store(true)
 		s.start(s.bus)
-		s.call(s.Changes.Restart)
+		s.call(s.restartAnyway)
 		time.Sleep(3 * time.Second)
 		if now := s.to.rows(s); len(before) == 0 || !slices.Equal(now, before) {
 			s.t.Errorf("the sink has %q, and had %q", now, before)
@@ -544,7 +544,7 @@ func TestSweepLeavesOtherWriters(t *testing.T) {
 			s.call(s.Changes.Delete)
 			s.send(false, below(15), `"id"`)
 			s.quiet()
-			s.call(s.Changes.Restart)
+			s.call(s.restartAnyway)
 			return []string{one, two}
 		},
 		"a key that was taken over": func(s *swept) []string {
@@ -556,7 +556,7 @@ func TestSweepLeavesOtherWriters(t *testing.T) {
 			s.send(true, below(15), `"id"`)
 			s.want(one)
 			s.transact(bus.Txn{Shard: fakebus.SpaceShard, Puts: []bus.Doc{{Key: "kv/out/2", Value: []byte(two)}}})
-			s.call(s.Changes.Restart)
+			s.call(s.restartAnyway)
 			return []string{one, two}
 		},
 	} {

@@ -18,7 +18,7 @@ func TestSweepAtACut(t *testing.T) {
 		s.send(false, `"source":{"topic":"shop.orders","table":true},"select":{"id":"id"}`, `"id"`)
 		s.wantView(2)
 		orders.write(store.Copying, "", 1)
-		s.call(s.Changes.Restart)
+		s.call(s.restartAnyway)
 		time.Sleep(time.Minute)
 		querytest.WantRows(s.t, "during the copy", s.to.rows(s), `{"id":1}`, `{"id":2}`)
 
@@ -26,7 +26,7 @@ func TestSweepAtACut(t *testing.T) {
 		orders.Put(nil, []byte("2"), nil)
 		orders.write(store.Following, "", 2)
 		orders.write(store.Following, "", 0, 3)
-		s.call(s.Changes.Restart)
+		s.call(s.restartAnyway)
 		time.Sleep(time.Minute)
 		querytest.WantRows(s.t, "during a transaction", s.to.rows(s), `{"id":1}`)
 	})

@@ -49,11 +49,11 @@ func TestWarningsOfLostKeys(t *testing.T) {
 				s.stop()
 				c.lose(s)
 				s.wantLoss("restart", s.Changes.RestartWarnings(s.t.Context(), "q"), c.want)
-				_, warnings, _, err := s.Changes.Rebuild(s.t.Context(),
+				_, warnings, _, err := s.rebuildAnyway(s.t.Context(),
 					[]byte(`{"name":"q",`+c.members+`,"results":{"ttl":"1d"},"sink":`+s.to.sink(`"id"`)+`}`))
 				s.must(err)
 				s.wantLoss("rebuild", warnings, c.want)
-				_, warnings, _, err = s.Changes.Rebuild(s.t.Context(), []byte(`{"name":"q",`+c.members+`,"sink":{"kv":"new","key":"id"}}`))
+				_, warnings, _, err = s.rebuildAnyway(s.t.Context(), []byte(`{"name":"q",`+c.members+`,"sink":{"kv":"new","key":"id"}}`))
 				s.must(err)
 				s.wantLoss("rebuild with another target", warnings, "")
 				s.start(s.bus)
@@ -74,7 +74,7 @@ func TestWarningOfAReadersKeys(t *testing.T) {
 		s.must(s.bus.Trim("in", 0, 1))
 		s.wantLoss("the reader", s.Changes.RestartWarnings(s.t.Context(), "q"), "")
 		s.wantLoss("the writer", s.Changes.RestartWarnings(s.t.Context(), "w"), `query "q"`)
-		s.must(s.Changes.Restart(s.t.Context(), "w"))
+		s.must(s.restartAnyway(s.t.Context(), "w"))
 		s.want(`{"id":4,"v":20}`)
 	})
 }

@@ -63,7 +63,7 @@ func TestSweepWaitsForTheSink(t *testing.T) {
 				early.Store(!written.Load())
 			}
 		})
-		s.call(s.Changes.Restart)
+		s.call(s.restartAnyway)
 		time.Sleep(1050 * time.Millisecond) // between two polls of the sink
 		close(late.released)
 		s.want(`{"id":2,"v":20}`)

@@ -63,7 +63,7 @@ func TestViewOfARunningQuery(t *testing.T) {
 		m.stop()
 		m = sinkManager(t, b, b.Sinks(), "two")
 		check(m)
-		m.must(m.Changes.Restart)
+		m.must(m.restartAnyway)
 		check(m)
 		querytest.Append(t, b, 0, `{"t":45,"k":"b"}`)
 		synctest.Wait()
