@@ -175,7 +175,7 @@ type Query struct {
 	Spec     json.RawMessage `json:"spec"`
 	// Text is the spec as it was written, if that had comments or line breaks. Only Get returns it.
 	Text string `json:"text"`
-	// ResultsFrom is the offset of the first row that the current spec produced.
+	// ResultsFrom is the offset of the first row since the last rebuild.
 	ResultsFrom int64 `json:"results_from"`
 	// CountsSince has the fields whose aggregates were added by an edit, with the time of that edit in milliseconds.
 	CountsSince map[string]int64 `json:"counts_since_ms"`

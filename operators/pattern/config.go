@@ -34,6 +34,8 @@ type Config struct {
 
 	// Names has the names of the output columns: the key, the values and, for alarms, the state.
 	Names []string
+	// NoValues are the values in a row that clears the alarm of another version, see Correct. The default is null.
+	NoValues []codecs.Value
 	// Step is the ID of the step in the plan, for warnings.
 	Step string
 

@@ -42,6 +42,9 @@ type Pattern struct {
 	matcher *matcher
 	outbox  outbox
 	skips   bool // MaxAttempts has prevented an attempt that might have won
+
+	corrections []Correction // those that are not in the outbox yet, see Correct
+	fallback    dataflow.Time
 }
 
 // New returns a Pattern without state. It fails if a value is not a valid aggregate of fixed size.
@@ -70,6 +73,9 @@ func (p *Pattern) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 
 // OnWatermark implements dataflow.WatermarkHandler: each call emits at most one batch.
 func (p *Pattern) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
+	if p.outbox.isEmpty() && len(p.corrections) > 0 {
+		p.addCorrections(w)
+	}
 	if p.outbox.isEmpty() {
 		if done, err = p.advance(w, out); err != nil {
 			return false, err

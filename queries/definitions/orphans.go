@@ -7,6 +7,7 @@ import (
 
 	"leat/internal/howto"
 	"leat/internal/loss"
+	"leat/queries/manage/status"
 )
 
 // This file checks what a run does to the rows of the queries that have no file: a new query may repeat them in their
@@ -71,6 +72,7 @@ func (r *run) checkDrops(ctx context.Context, cluster *site) (problems []Problem
 
 // hasResults reports whether a query may have given rows to its sink.
 func (s *site) hasResults(ctx context.Context, name string) bool {
-	status, err := s.queries.Status.Get(ctx, name)
-	return err != nil || status.Rows.Out > 0 || status.ResultsFrom > 0
+	now, err := s.queries.Status.Get(ctx, name)
+	hasRows := func(to status.SinkStatus) bool { return to.Written > 0 || to.Lag > 0 }
+	return err != nil || now.Rows.Out > 0 || now.ResultsFrom > 0 || slices.ContainsFunc(now.Sinks, hasRows)
 }

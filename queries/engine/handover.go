@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -61,6 +62,9 @@ type Predecessor struct {
 	SameTime bool
 	// AllowLoss means that the user accepts a state that lacks deleted records.
 	AllowLoss bool
+	// Alarms has, by plan.Alarm.Step, the number of the operator in the predecessor's state whose alarms that step
+	// continues, or -1.
+	Alarms map[string]int
 	// IsHalting reports whether the predecessor has been asked to halt.
 	IsHalting func() bool
 	// Reached is called on the job's goroutine at the end of each pass. It must not block.
@@ -282,8 +286,14 @@ func (j *Job) takeOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := j.correctAlarms(ctx); err != nil {
+		return err
+	}
 	next, h := j.store.Saved, &j.handover
 	next.Epoch, next.TookOver = next.Epoch+1, ends
+	if start := j.flow.plan.OldestOpen(next.ResultsWatermark(), next.OldestSession); start != math.MinInt64 {
+		next.OpenAtTakeover = &start
+	}
 	if err := j.claimer.setRounds(&next, j.claimer.ownScope()); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/joins"
+	"leat/operators/pattern"
 	"leat/operators/tables"
 	"leat/queries/plan/statecompat"
 	"leat/queries/relation"
@@ -49,7 +50,8 @@ type Pipeline struct {
 	Decoders []codecs.FramedDecoder
 	Endless  []int           // nodes whose state is never released by the watermark
 	Tables   []*tables.Table // by source partition; nil for streams
-	// Sessions is the operator of session windows or of groups with "ttl". It is nil unless a sink writes to a topic.
+	// Sessions is the operator of session windows or of groups with "ttl". It is nil unless a sink writes to a topic, or
+	// the results are the changes of sessions.
 	Sessions Sessions
 	// SpilledValues has an entry for each window or session operator whose aggregates can spill values to disk.
 	SpilledValues []*aggregates.SpilledValues
@@ -67,6 +69,7 @@ type Pipeline struct {
 	Origins map[string]Origin
 
 	stateful []statecompat.StatefulNode
+	patterns map[string]*pattern.Pattern // by the ID of their step
 }
 
 // ReleasableBytes returns the size of the state that a later watermark can release. It includes the caches of the
@@ -108,6 +111,7 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 	}
 	b.Graph, b.Origins, b.Tables = dataflow.NewGraph(inputs...), map[string]Origin{}, make([]*tables.Table, b.total)
 	b.Hashes = &operators.RowHashes{Salt: uint64(p.last().names.Resends)}
+	b.patterns = map[string]*pattern.Pattern{}
 	for _, s := range p.stages {
 		if err := b.addStage(s); err != nil {
 			return Pipeline{}, fmt.Errorf("build query %q: %w", p.Name, err)

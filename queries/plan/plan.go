@@ -80,11 +80,6 @@ func (p *Plan) HasPattern() bool {
 	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.pattern != nil })
 }
 
-// HasAlarm reports whether a stage of the query has a pattern with "clear".
-func (p *Plan) HasAlarm() bool {
-	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.pattern != nil && s.pattern.Clear != nil })
-}
-
 // HasLookup reports whether a stage of the query has a lookup.
 func (p *Plan) HasLookup() bool {
 	return slices.ContainsFunc(p.stages, func(s *stage) bool { return len(s.lookups) > 0 })

@@ -129,7 +129,7 @@ func (g *groupStep) build(b *builder) error {
 	}
 	if g.Window.Endless() {
 		b.Endless = append(b.Endless, b.last)
-	} else if b.writesTopic() {
+	} else if b.writesTopic() || g.Window.SessionMs > 0 && b.stage.Final && b.emitsChanges() {
 		b.Sessions, _ = op.(Sessions)
 	}
 	if s, ok := op.(valueSpiller); ok && s.SpilledValues().Applies() {

@@ -113,13 +113,14 @@ func (p *patternStep) build(b *builder) error {
 		c.Steps = append(c.Steps, step)
 	}
 	if p.clear != nil {
-		c.Clear = new(p.condition(p.clear))
+		c.Clear, c.NoValues = new(p.condition(p.clear)), p.noValues(b.plan)
 	}
 	op, err := pattern.New(c)
 	if err != nil {
 		return err
 	}
 	b.add("pattern", p.title(), op)
+	b.patterns[b.stage.statefulNode(p).ID] = op
 	b.layout, b.laneCount = layout{}, 0
 	return nil
 }

@@ -3,9 +3,7 @@ package sink
 import (
 	"context"
 	"fmt"
-	"hash/maphash"
 	"reflect"
-	"slices"
 
 	"leat/internal/fault"
 	"leat/log"
@@ -96,44 +94,26 @@ func (p *Pump) rowsOfPredecessor(ctx context.Context, w KeyedWriter) ([]sweptLog
 // key replaces, and those that equal the last row of their key in the earlier logs. holds reports whether the target is
 // still the one that an earlier version has written to.
 func (s *Sweep) Repeats(ctx context.Context, holds func(*Version) bool) (Omitted, error) {
-	seed := maphash.MakeSeed()
-	hashOf := func(r *SweptRow) uint64 {
-		return maphash.Comparable(seed, [...]uint64{
-			maphash.Bytes(seed, r.Key), maphash.Bytes(seed, r.Value), maphash.Bytes(seed, r.Details),
-		})
-	}
 	if err := s.findLatest(ctx, s.earlier); err != nil {
 		return Omitted{}, err
 	}
-	live, err := s.lastRows(ctx, s.earlier, nil, func(_ *sweptLog, r SweptRow) bool {
-		return r.Written && !output.IsWithdrawal(r.LogKey)
-	})
-	if err != nil {
-		return Omitted{}, err
+	held := map[*Version]bool{}
+	for _, l := range s.earlier {
+		held[l.version] = l.From < l.To && holds(l.version) || held[l.version]
 	}
-	var present []uint64
-	err = s.Each(ctx, live, func(v *Version, rows []SweptRow) error {
-		if holds(v) {
-			for i := range rows {
-				present = append(present, hashOf(&rows[i]))
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return Omitted{}, err
-	}
-	slices.Sort(present)
-	last, err := s.lastRows(ctx, s.current, nil, func(*sweptLog, SweptRow) bool { return true })
-	if err != nil {
-		return Omitted{}, err
-	}
-	repeats := RowSet{s.current, make([]uint64, len(last.words))}
-	err = s.scan(ctx, s.current, func(_ *sweptLog, _ log.Offset, r SweptRow) {
-		_, same := slices.BinarySearch(present, hashOf(&r))
-		if !last.has(r.Number) || same && !output.IsWithdrawal(r.LogKey) {
+	repeats := newRowSet(s.current) // records without a key in the target are not omitted
+	_, differ, err := s.compare(ctx, comparison{
+		isCurrent: func(r *SweptRow) bool {
 			repeats.add(r.Number)
-		}
+			return true
+		},
+		isEarlier: func(l *sweptLog, r *SweptRow) bool {
+			return r.Written && !output.IsWithdrawal(r.LogKey) && held[l.version]
+		},
+		mayGo: func(*SweptRow) bool { return false },
 	})
+	for i, word := range differ.words {
+		repeats.words[i] &^= word
+	}
 	return Omitted{from: s.End() - log.Offset(records(s.current)), to: s.End(), set: repeats}, err
 }

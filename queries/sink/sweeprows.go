@@ -1,7 +1,6 @@
 package sink
 
 import (
-	"bytes"
 	"context"
 	"hash/maphash"
 	"maps"
@@ -75,8 +74,25 @@ type SweptRow struct {
 	Value   []byte
 	Details []byte // see output.Details
 	LogKey  []byte // see package output
-	Written bool   // the sink has certainly written it
-	Number  int64  // among the records of the current version, or among those of all earlier ones
+	Headers log.Headers
+	Written bool  // the sink has certainly written it
+	Number  int64 // among the records of the current version, or among those of all earlier ones
+}
+
+// clone returns a copy with memory of its own, which is allocated at once.
+func (r *SweptRow) clone() SweptRow {
+	own := *r
+	buf := make([]byte, 0, len(r.Key)+len(r.Value)+len(r.Details)+len(r.LogKey)+len(r.Headers))
+	keep := func(text []byte) []byte {
+		if text == nil {
+			return nil
+		}
+		buf = append(buf, text...)
+		return slices.Clip(buf[len(buf)-len(text):])
+	}
+	own.Key, own.Value, own.Details = keep(r.Key), keep(r.Value), keep(r.Details)
+	own.LogKey, own.Headers = keep(r.LogKey), keep(r.Headers)
+	return own
 }
 
 // RowSet is a set of records of the logs that a sweep compares.
@@ -85,9 +101,17 @@ type RowSet struct {
 	words []uint64 // a bit for each record
 }
 
+func newRowSet(of []sweptLog) RowSet { return RowSet{of, make([]uint64, records(of)/64+1)} }
+
 func (s RowSet) has(n int64) bool { return s.words[n/64]>>(n%64)&1 != 0 }
 
 func (s RowSet) add(n int64) { s.words[n/64] |= 1 << (n % 64) }
+
+func (s RowSet) set(n int64, isMember bool) {
+	if s.words[n/64] &^= 1 << (n % 64); isMember {
+		s.add(n)
+	}
+}
 
 // Count returns the number of records in the set.
 func (s RowSet) Count() (n int64) {
@@ -113,13 +137,18 @@ func (s *Sweep) Stale(ctx context.Context) (RowSet, error) {
 	if err := s.findLatest(ctx, s.current); err != nil {
 		return RowSet{}, err
 	}
-	return s.lastRows(ctx, s.earlier, s.current, func(l *sweptLog, r SweptRow) bool {
-		start := int64(math.MinInt64)
-		if window, _, _ := output.GroupOf(r.LogKey); window.Kind == codecs.Int {
-			start = window.Int()
-		}
-		return start >= l.version.From && !(r.Written && output.IsWithdrawal(r.LogKey))
+	return s.lastRows(ctx, s.earlier, s.current, func(l *sweptLog, r *SweptRow) bool {
+		return l.version.includes(r) && !(r.Written && output.IsWithdrawal(r.LogKey))
 	})
+}
+
+// includes reports whether the window of a row begins at v.From or later.
+func (v *Version) includes(r *SweptRow) bool {
+	if v.From == math.MinInt64 {
+		return true
+	}
+	window, _, _ := output.GroupOf(r.LogKey)
+	return window.Kind == codecs.Int && window.Int() >= v.From
 }
 
 // Live returns the last row of each key of the current version, unless it is withdrawn.
@@ -127,7 +156,7 @@ func (s *Sweep) Live(ctx context.Context) (RowSet, error) {
 	if err := s.findLatest(ctx, s.current); err != nil {
 		return RowSet{}, err
 	}
-	return s.lastRows(ctx, s.current, nil, func(_ *sweptLog, r SweptRow) bool { return !output.IsWithdrawal(r.LogKey) })
+	return s.lastRows(ctx, s.current, nil, func(_ *sweptLog, r *SweptRow) bool { return !output.IsWithdrawal(r.LogKey) })
 }
 
 // findLatest makes scans of the logs of a version pass over the records that their groups have replaced, if the version
@@ -140,7 +169,7 @@ func (s *Sweep) findLatest(ctx context.Context, list []sweptLog) error {
 	for i := range byGroup {
 		byGroup[i].keys, byGroup[i].fields = nil, nil
 	}
-	latest, err := s.lastRows(ctx, byGroup, nil, func(*sweptLog, SweptRow) bool { return true })
+	latest, err := s.lastRows(ctx, byGroup, nil, func(*sweptLog, *SweptRow) bool { return true })
 	if err != nil {
 		return err
 	}
@@ -155,12 +184,12 @@ func (s *Sweep) findLatest(ctx context.Context, list []sweptLog) error {
 // Keys are compared by a hash of 64 bits, so a collision can only leave a record out. If the keys do not fit the
 // memory, each pass over the logs handles a range of the hashes.
 func (s *Sweep) lastRows(
-	ctx context.Context, of, except []sweptLog, wanted func(*sweptLog, SweptRow) bool,
+	ctx context.Context, of, except []sweptLog, wanted func(*sweptLog, *SweptRow) bool,
 ) (RowSet, error) {
-	set, seed := RowSet{of, make([]uint64, records(of)/64+1)}, maphash.MakeSeed()
+	set, seed := newRowSet(of), maphash.MakeSeed()
 	last := map[uint64]int64{} // the number of a record by the hash of its key
 	for low, high := uint64(0), uint64(math.MaxUint64); ; {
-		err := s.scan(ctx, of, func(l *sweptLog, at log.Offset, r SweptRow) {
+		err := s.scan(ctx, of, func(l *sweptLog, at log.Offset, r *SweptRow) {
 			switch h := maphash.Bytes(seed, r.Key); {
 			case h < low || h > high:
 			case !wanted(l, r):
@@ -174,7 +203,7 @@ func (s *Sweep) lastRows(
 			}
 		})
 		if err == nil && len(last) > 0 {
-			err = s.scan(ctx, except, func(_ *sweptLog, _ log.Offset, r SweptRow) { delete(last, maphash.Bytes(seed, r.Key)) })
+			err = s.scan(ctx, except, func(_ *sweptLog, _ log.Offset, r *SweptRow) { delete(last, maphash.Bytes(seed, r.Key)) })
 		}
 		for _, n := range last {
 			set.add(n)
@@ -188,11 +217,11 @@ func (s *Sweep) lastRows(
 }
 
 // scan calls row for all records of logs that have a key in the target.
-func (s *Sweep) scan(ctx context.Context, list []sweptLog, row func(*sweptLog, log.Offset, SweptRow)) (err error) {
+func (s *Sweep) scan(ctx context.Context, list []sweptLog, row func(*sweptLog, log.Offset, *SweptRow)) (err error) {
 	for i := range list {
 		l := &list[i]
 		for at := l.From; at < l.To; {
-			if at, err = s.read(ctx, l, at, func(at log.Offset, r SweptRow) { row(l, at, r) }); err != nil {
+			if at, err = s.read(ctx, l, at, func(at log.Offset, r *SweptRow) { row(l, at, r) }); err != nil {
 				return err
 			}
 		}
@@ -209,11 +238,9 @@ func (s *Sweep) Each(ctx context.Context, set RowSet, take func(*Version, []Swep
 		l := &set.logs[i]
 		var rows []SweptRow
 		size, reads := 0, 0
-		add := func(at log.Offset, r SweptRow) {
+		add := func(at log.Offset, r *SweptRow) {
 			if set.has(l.number(at)) {
-				r.Key, r.Value, r.LogKey = bytes.Clone(r.Key), bytes.Clone(r.Value), bytes.Clone(r.LogKey)
-				r.Details = bytes.Clone(r.Details)
-				rows = append(rows, r)
+				rows = append(rows, r.clone())
 				size += len(r.Key) + len(r.Value)
 			}
 		}
@@ -239,12 +266,13 @@ func (s *Sweep) Each(ctx context.Context, set RowSet, take func(*Version, []Swep
 // read calls row for a batch of records from an offset on, except those without a key in the target, and returns the
 // offset after the batch. A row is valid only during the call.
 func (s *Sweep) read(
-	ctx context.Context, l *sweptLog, from log.Offset, row func(log.Offset, SweptRow),
+	ctx context.Context, l *sweptLog, from log.Offset, row func(log.Offset, *SweptRow),
 ) (end log.Offset, err error) {
 	if ctx.Err() != nil {
 		return from, context.Cause(ctx)
 	}
 	var headers []log.Headers
+	var r SweptRow
 	end, err = output.ScanHeaders(s.logs, l.Topic, from, min(l.To, from+BatchRows), BatchBytes, &s.buf, &headers,
 		func(first log.Offset, values, logKeys [][]byte) {
 			keys := l.keys
@@ -262,7 +290,8 @@ func (s *Sweep) read(
 					continue
 				}
 				if key, err := keys.Key(i); err == nil && key != nil {
-					row(at, SweptRow{key, value, output.Details(headers[i]), logKeys[i], at < l.written, l.number(at)})
+					r = SweptRow{key, value, output.Details(headers[i]), logKeys[i], headers[i], at < l.written, l.number(at)}
+					row(at, &r)
 				}
 			}
 		})

@@ -135,7 +135,7 @@ func TestSeams(t *testing.T) {
 		"step that waits": {from: `"source":` + timed, to: `"source":` + timed + `,"distinct":{"by":["k"],"within":"1h"}`,
 			how: change.ByReplace, want: "/distinct needs_rebuild; repeats: " + released("at once", passes) + twice},
 		"changes of windows": {from: windows + `{"tumbling":"1m"}`, to: windows + `{"tumbling":"1m"},"emit":"changes"`,
-			how: change.ByReplace, want: "/emit needs_rebuild; loses: " + released(passes, "at once") + missed},
+			how: change.ByReplace, want: "/emit needs_rebuild"},
 		"event time": {from: silence("1m"), to: strings.Replace(silence("1m"), `"t"`, `"t + k"`, 1), how: change.ByReplace,
 			want: "/source/event_time needs_rebuild; repeats: the event time or its watermark changes, so its results and sinks without a key " +
 				"may miss the latest records or get them twice"},

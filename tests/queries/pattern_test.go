@@ -334,28 +334,6 @@ func TestPatternEditsThatNeedReplace(t *testing.T) {
 	})
 }
 
-// TestReplacementWarnsOfAlarms: the new spec may disagree about which keys fire, which a receiver cannot notice.
-func TestReplacementWarnsOfAlarms(t *testing.T) {
-	t.Parallel()
-	withFiringOven(t, "query", ovenSpec, func(t *testing.T, m *managed) {
-		next := []byte(strings.Replace(ovenSpec, `"v > 90"`, `"v > 100"`, 1))
-		_, dry, err := m.Changes.Assess(t.Context(), change.ByReplace, next)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, warnings, _, err := m.Changes.Replace(t.Context(), next)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, list := range [][]string{dry, warnings} {
-			text := strings.Join(list, "\n")
-			if !strings.Contains(text, `is never "cleared"`) || !strings.Contains(text, "whose records have expired") {
-				t.Errorf("the warnings are %q", list)
-			}
-		}
-	})
-}
-
 // TestLagWithoutKey: the row before may have any key, also after the query has moved to another node.
 func TestLagWithoutKey(t *testing.T) {
 	t.Parallel()

@@ -221,8 +221,8 @@ func TestReplaceWritersUnderLoad(t *testing.T) {
 				got, want := valuesIn(t, m.bus, "q"+sink), valuesIn(t, m.bus, "witness"+sink)
 				querytest.WantRows(t, sink, slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))...)
 			}
-			if s := m.status("q-high"); s.ResultsFrom == 0 || s.Rebuild != nil {
-				t.Errorf("%+v", s)
+			if q, err := m.catalogue.Find("q-high"); err != nil || q.Handover == nil || q.Rebuild != nil {
+				t.Errorf("%+v: %v", q, err)
 			}
 		})
 	}
@@ -304,7 +304,7 @@ func TestReplaceStoppedQuery(t *testing.T) {
 					m.must(m.Changes.Resume)
 				}
 				m.wantRowsOnce(`{"v":9}`, `{"v":2}`, `{"v":8}`)
-				if s := m.status("q"); s.State != stateRunning || s.ResultsFrom != 1 || s.Sinks[0].Written != 3 || s.Sinks[0].Lag != 0 {
+				if s := m.status("q"); s.State != stateRunning || s.ResultsFrom != 0 || s.Sinks[0].Written != 3 || s.Sinks[0].Lag != 0 {
 					t.Errorf("%+v", s)
 				}
 			})
@@ -358,7 +358,7 @@ func TestReplaceDeliversHeldChanges(t *testing.T) {
 		m.replace(t.Context(), totals("m"))
 		m.must(m.Changes.Resume)
 		time.Sleep(time.Second)
-		m.wantResults(`{"k":"a","n":1}`, `{"k":"b","n":1}`, `{"k":"b","m":2}`)
+		m.wantResults(`{"k":"a","n":1}`, `{"k":"b","n":1}`, `{"k":"a","m":1}`, `{"k":"b","m":1}`, `{"k":"b","m":2}`)
 		querytest.WantRows(t, "view", m.tableOf("q"), `{"k":"a","m":1}`, `{"k":"b","m":2}`)
 	})
 }
@@ -556,9 +556,7 @@ func TestReplaceSendsDifferences(t *testing.T) {
 				written = written[:len(written)-1] // the deletion
 			}
 			querytest.WantRows(t, "written", slices.Sorted(slices.Values(written)), want...)
-			if rows := m.allResults(); len(rows) != 3 {
-				t.Errorf("results %s", rows)
-			}
+			wantDifference(t, m.allResults()[3:], append(want, `{"k":"gone","n":null,"withdrawn":true}`))
 		})
 	}
 }

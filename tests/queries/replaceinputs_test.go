@@ -25,10 +25,10 @@ func TestReplaceOverASourceTable(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := fakebus.New()
 				orders := newFollowedTable(t, b)
-				want, view := []string{`{"n":2}`, `{"n":60}`}, []string{`{"n":30}`}
+				want, view := []string{`{"n":2}`, `{"n":30}`, `{"n":60}`}, []string{`{"n":30}`}
 				if when == "during the first copy" {
 					orders.write(store.Copying, "", 1, 10, 20)
-					want, view = want[1:], nil
+					want, view = want[2:], nil
 				} else {
 					orders.write(store.Following, "", 1, 10, 20)
 				}
@@ -103,7 +103,7 @@ func TestReplaceJoinsAnotherSourceTable(t *testing.T) {
 	})
 }
 
-// TestReplaceOverATopicTable: the results continue with the changes after the handover.
+// TestReplaceOverATopicTable: the last row of each key in the results is that of the last spec.
 func TestReplaceOverATopicTable(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
@@ -113,13 +113,13 @@ func TestReplaceOverATopicTable(t *testing.T) {
 					`"select":{"id":"id","version":"%d"}`, sink, version))
 			})
 			defer m.stop()
-			want := withoutVersions(t, valuesIn(t, m.bus, "witnessed"), 1)
-			querytest.WantRows(t, "results", withoutVersions(t, m.allResults(), replacements+1), want...)
+			want := withoutVersions(t, folded(valuesIn(t, m.bus, "witnessed")), 1)
+			querytest.WantRows(t, "results", withoutVersions(t, folded(m.allResults()), 1), want...)
 		})
 	}
 }
 
-// TestReplaceWithNow: a row that has become due is not written again, and one that becomes due meanwhile is not lost.
+// TestReplaceWithNow: a row that has become due is in the difference, and one that becomes due meanwhile follows.
 func TestReplaceWithNow(t *testing.T) {
 	t.Parallel()
 	for _, isPaused := range []bool{false, true} {
@@ -142,7 +142,7 @@ func TestReplaceWithNow(t *testing.T) {
 			m.must(m.Changes.Resume)
 			b.SetTime(300_000)
 			time.Sleep(2 * time.Minute)
-			m.wantResults(`{"old":1}`, `{"new":150000}`)
+			m.wantResults(`{"old":1}`, `{"old":1,"withdrawn":true}`, `{"new":1}`, `{"new":150000}`)
 		})
 	}
 }
@@ -170,7 +170,7 @@ func TestReplaceBoundedQueries(t *testing.T) {
 		"total":               {total, end, end, false, "a:13", ""},
 		"total ends":          {total, "", end, false, "b:13", ""},
 		"total has grown":     {total, end, end, true, "a:13 b:38", "has closed its last groups and windows"},
-		"changing total ends": {total + `,"emit":"changes"`, "", end, false, "a:13", ""},
+		"changing total ends": {total + `,"emit":"changes"`, "", end, false, "a:13 b:13", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -214,7 +214,7 @@ func TestReplaceBoundedSourceTable(t *testing.T) {
 		}
 		m.create(rows("at"))
 		m.replace(t.Context(), rows("at + 1"))
-		m.wantResults(`{"id":1,"at":100}`)
+		m.wantResults(`{"id":1,"at":100}`, `{"id":1,"at":101}`)
 		orders.write(store.Following, "", 2, 2)
 		orders.write(store.Following, "", 0, 3)
 		m.replace(t.Context(), rows("at + 2"))

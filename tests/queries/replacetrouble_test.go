@@ -62,8 +62,8 @@ func TestReplaceWithinAnEmission(t *testing.T) {
 		m = start("two")
 		defer m.stop()
 		m.replace(t.Context(), totals("m"))
-		if rows := m.allResults(); len(rows) != keys || len(m.tableOf("q")) == 0 {
-			t.Errorf("%d rows, want %d", len(rows), keys)
+		if rows := m.allResults(); len(rows) != 2*keys || len(m.tableOf("q")) == 0 {
+			t.Errorf("%d rows, want %d of each spec", len(rows), keys)
 		}
 	})
 }
@@ -147,7 +147,7 @@ func TestReplaceHandsOverDependents(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.replace(t.Context(), named("w", `"source":{"topic":"in"},"filter":"v > 0"`))
-		querytest.WantRows(t, "sink", valuesIn(t, b, "out"), `{"n":9}`, `{"n":17}`)
+		querytest.WantRows(t, "sink", valuesIn(t, b, "out"), `{"n":9}`, `{"n":17}`, `{"n":18}`)
 		querytest.WantRows(t, "view", m.tableOf("rare"), `{"n":18}`)
 		querytest.Append(t, b, 0, `{"v":2}`)
 		time.Sleep(time.Second)

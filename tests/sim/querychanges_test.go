@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,7 +83,6 @@ func TestReplaceWithKills(t *testing.T) {
 			sim.Test(t, func(t *testing.T, seed uint64) {
 				s := startSumming(sim.Start(t, seed, nodes), "changed")
 				s.addAndAwait("changed")
-				resultsFrom := 0
 				for round := range testenv.Count(2, 4) {
 					s.Go("producer", 20*time.Millisecond, s.producer.Step(s.add))
 					s.Admin.Retry("PUT", "/queries/changed?state=replace",
@@ -96,10 +96,9 @@ func TestReplaceWithKills(t *testing.T) {
 					}
 					s.AwaitReady()
 					status := s.addAndAwait("changed")
-					if status.ResultsFrom <= resultsFrom {
+					if !strings.Contains(string(status.Spec), fmt.Sprint("-", round+1)) || status.ResultsFrom != 0 {
 						t.Fatalf("no new version has taken over: %+v", status)
 					}
-					resultsFrom = status.ResultsFrom
 					s.addAndAwait("changed")
 					s.Must(s.compare(s.results(0), s.next))
 				}

@@ -123,10 +123,16 @@ func (s *Service) unwritten(
 		if err != nil {
 			return nil, false, err
 		}
-		if rows <= 0 {
-			continue
+		d, _, err := results.LoadDifference(s.docs, q)
+		if err != nil {
+			return nil, false, err
 		}
 		text := fmt.Sprintf("sink %s has yet to write %d of its rows", to, rows)
+		if !d.Done && q.GetsDifference(&to) {
+			text = fmt.Sprintf("sink %s has yet to write the rows that the last replacement has changed", to)
+		} else if rows <= 0 {
+			continue
+		}
 		if q.Paused {
 			text += ", and the query is paused"
 		} else if failure := s.sinkFailure(q, to.Log); failure != "" {
@@ -145,14 +151,14 @@ func (s *Service) backlog(q *catalogue.Query, to sink.Sink, end log.Offset) (log
 		return 0, err
 	}
 	last := parts.Last()
-	if last.Topic != to.Log.Topic(q.ID) { // the current version has yet to take over
+	if last.Topic != to.Log.Topic(q.ID) { // the current version has yet to take over, or its difference is not done
 		p, err := s.topics.Partition(last.Topic, 0)
 		if err != nil {
 			return 0, err
 		}
 		end = p.Next
 	}
-	progress, found, err := results.SinkProgress(s.docs, s.spaces, q, to, parts)
+	progress, found, err := results.SinkProgress(s.docs, s.spaces, to, parts)
 	switch {
 	case found:
 	case to.Start.Edit != 0 && !to.Start.View:

@@ -17,9 +17,15 @@ import (
 //	replace    when the new job has reached that checkpoint and the readers have halted, its version becomes current
 //	retire     the old checkpoint becomes final, as in any rebuild
 //	take over  the new job, which is at that checkpoint, records the ends of its own logs and reads on
+//	compare    if rows can change, a task of the runner writes the difference between the two versions
 //
 // The rows that the new job has written before it takes over are its backfill. Its view, the queries that read it and
 // sinks with a key need them. The results, the late rows, the dead letters and all other sinks begin after them.
+//
+// The results and these sinks first get the difference between the old rows and the backfill, as far as these are not
+// final. It is a log of its own, see package difference. They wait for it, while the job and the view continue.
+//
+// The rows of alarms are final. The new job itself corrects those that fire, see engine/handoveralarms.go.
 //
 // Invariants:
 //
@@ -29,9 +35,10 @@ import (
 //  2. Every step before "replace" can be undone. If the new job fails or the rebuild is cancelled, the old job
 //     continues from its checkpoint.
 //  3. No row of the new version is visible in its results or its sinks before it has taken over.
-//  4. The old version is kept until then, see package retention.
+//  4. The old version is kept until then, and the results of both until the difference is done, see package retention.
 //  5. The step "replace" follows a lossCheck of the last pass. Without consent, a loss ends the handover with a
 //     catalogue.Refusal.
+//  6. A difference becomes visible as a whole, and never changes. So the offsets of the rows after it are fixed.
 
 // maxHaltingPass is the longest pass after which the old job is halted. The query emits nothing during the next pass,
 // which is about as long.

@@ -57,7 +57,7 @@ func (s *Service) exceptedReaders(ctx context.Context, q *catalogue.Query) (exce
 // canFollowHandover reports whether the dependent r can be handed over after the query that it reads.
 func (s *Service) canFollowHandover(ctx context.Context, r *catalogue.Query) (bool, error) {
 	obstacle, err := s.handoverObstacle(r)
-	if obstacle != "" || err != nil || r.Paused || s.rebuildOf(r) != nil || s.statuses.HasFailed(r) {
+	if obstacle != "" || err != nil || r.Paused || r.Rebuild != nil || s.isSwitching(r) || s.statuses.HasFailed(r) {
 		return false, err
 	}
 	skipsResults := func(from *spec.Source) bool { return from.Writer != nil && from.Start.Kind != spec.StartEarliest }
@@ -313,5 +313,8 @@ func (rb *rebuilder) handoverOfReader(ctx context.Context, q *catalogue.Query) (
 		return nil, err
 	}
 	waits, _ := p.Waits()
-	return &catalogue.Handover{SameTime: waits, Readers: true, Except: w.Handover.Except, Halt: true}, nil
+	h := &catalogue.Handover{SameTime: waits, Readers: true, Except: w.Handover.Except, Halt: true}
+	h.Alarms, _ = continuedAlarms(q, p, p)
+	h.Difference, err = rb.compiler.differenceBetween(ctx, q, q)
+	return h, err
 }

@@ -45,9 +45,6 @@ func (s *Service) planReplacement(
 	built := q.WithVersion(*v, catalogue.Building)
 	f.warnings = slices.Concat(f.all().Warnings(q.Name), s.typeWarnings(ctx, q, next), keptKeysWarning(q, built),
 		tableKeyWarning(q, built))
-	if next.HasAlarm() {
-		f.warnings = append(f.warnings, alarmsRecomputed)
-	}
 	if next.HasLookup() && !next.IsStateless() {
 		f.warnings = append(f.warnings, lookupsRepeated)
 	}

@@ -145,23 +145,27 @@ func (s *Service) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
 }
 
 // rebuildOf returns the new version of q's unfinished rebuild, or nil if there is none. A rebuild is unfinished until
-// the old version's logs are closed. The result is q.Rebuild before q switches to the new version, and q afterwards.
+// the results continue with the new version. The result is q.Rebuild before q switches to it, and q afterwards.
 func (s *Service) rebuildOf(q *catalogue.Query) *catalogue.Query {
-	if q.Rebuild == nil && s.isSwitching(q) {
+	if q.Rebuild == nil && s.awaitsOwnPart(q, output.Results) {
 		return q
 	}
 	return q.Rebuild
 }
 
-// isSwitching reports whether the results of q have yet to continue with those of its current version.
-func (s *Service) isSwitching(q *catalogue.Query) bool {
+// isSwitching reports whether the current version of q has yet to follow the one before it. Its difference may take
+// longer, and holds up no further change.
+func (s *Service) isSwitching(q *catalogue.Query) bool { return s.awaitsOwnPart(q, output.Late) }
+
+// awaitsOwnPart reports whether a log of q has yet to continue with that of its current version.
+func (s *Service) awaitsOwnPart(q *catalogue.Query, of output.Log) bool {
 	if s.runsNoJobs { // a switch that DryRun has simulated is complete at once, and leaves no checkpoint
 		if _, version, err := checkpoint.Load(s.docs, q.Shard, q.ID); err == nil && version == 0 {
 			return false
 		}
 	}
-	parts, err := results.PartsOf(s.docs, q, output.Results)
-	return err == nil && parts.Last().Topic != output.Results.Topic(q.ID)
+	parts, err := results.PartsOf(s.docs, q, of)
+	return err == nil && parts.Last().ID != q.ID
 }
 
 // withoutRebuild returns the catalogue entry of q with any rebuild in progress cancelled, and without a refusal. It adds

@@ -135,8 +135,14 @@ func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sinkVersion
 		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
 			continue
 		}
-		if err := remote.Retire(ctx, rb.docs, from.Shard, from.ID, v.ID); err != nil {
-			return err
+		ids := []string{from.ID}
+		if from.HasDifference() {
+			ids = append(ids, catalogue.DifferenceID(from.ID))
+		}
+		for _, id := range ids {
+			if err := remote.Retire(ctx, rb.docs, from.Shard, id, v.ID); err != nil {
+				return err
+			}
 		}
 	}
 	return engine.Retire(ctx, rb.topics, rb.docs, v.Shard, v.ID)

@@ -45,12 +45,6 @@ func (s *Service) checkReplace(ctx context.Context, name string) error {
 	return s.require(ctx, feature.Edits)
 }
 
-// alarmsRecomputed is a warning and not a loss, because the two versions usually agree on which keys fire.
-const alarmsRecomputed = `the new spec recomputes its alarms from the records that still exist, and writes only ` +
-	`later changes: an alarm that fires only under the old spec is never "cleared", and one that fires only under the ` +
-	`new spec gets no "firing" row; a query that reads this one as a table has the recomputed states, which lack ` +
-	`the alarms whose records have expired`
-
 // lookupsRepeated is a warning and not a loss, because the present values are often the wanted ones.
 const lookupsRepeated = "the new spec looks up the present values for all earlier records, so its rows may differ " +
 	"where keys have been changed or deleted since"
@@ -194,8 +188,13 @@ func (s *Service) planHandover(
 			return nil, nil, nil, err
 		}
 	}
+	if h.Difference, err = s.compiler.differenceBetween(ctx, q, built); err != nil {
+		return nil, nil, nil, err
+	}
+	h.Alarms, losses = continuedAlarms(q, old, next)
 	v.Handover = h
-	losses = s.losses.OfHandover(q, q.WithVersion(v, catalogue.Building), next)
+	built = q.WithVersion(v, catalogue.Building)
+	losses = append(losses, s.losses.OfHandover(q, built, next)...)
 	losses = append(losses, s.compiler.lossesBySchemas(ctx, q, next)...)
 	if repeats, err := s.repeatsAfterWriter(built); err != nil {
 		return nil, nil, nil, err
@@ -219,7 +218,8 @@ func (s *Service) planHandover(
 	rows, periods := seams(old, next, h, &saved)
 	gaps := append(s.gapsInOutput(q, &saved, next, h), rows...)
 	if appends, err := s.feedsAppendingSink(built); appends || err != nil {
-		return h, slices.Concat(losses, gaps, otherWindows(old, next, &saved, periods)), nil, err
+		losses = slices.Concat(losses, gaps, otherWindows(old, next, &saved, periods))
+		return h, losses, omittedWithdrawals(q, built), err
 	}
 	return h, losses, append(gaps, periods...), nil
 }
@@ -233,7 +233,7 @@ func readsSourceTables(p *plan.Plan) bool {
 func (s *Service) gapsInOutput(
 	q *catalogue.Query, saved *checkpoint.Checkpoint, next *plan.Plan, h *catalogue.Handover,
 ) (losses sweep.LossList) {
-	if h.NewTables && next.Changes {
+	if h.NewTables && next.Changes && h.Difference == nil {
 		losses = append(losses, sweep.Loss{Text: "its tables have changed, so its results and sinks without a key would " +
 			"miss the changes since then"})
 	}

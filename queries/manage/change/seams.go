@@ -25,12 +25,15 @@ func seams(old, next *plan.Plan, h *catalogue.Handover, saved *checkpoint.Checkp
 		return nil, nil
 	}
 	before, after := old.Release(), next.Release()
+	if h.Difference != nil && (h.SameTime || !old.ClosesWindows() || !next.ClosesWindows()) {
+		before, after = plan.Release{}, plan.Release{} // the difference has the rows that only one of them has emitted
+	}
 	if before.AtWatermark && after.AtWatermark && !h.SameTime {
 		return sweep.LossList{sweep.Repetition("the event time or its watermark changes, so " + seamReaders +
 			" may miss the latest records or get them twice")}, nil
 	}
 	if h.SameTime && saved.Advanced != nil {
-		periods = windowSeams(old, next, dataflow.Time(*saved.Advanced))
+		periods = windowSeams(old, next, h, dataflow.Time(*saved.Advanced))
 	}
 	return releaseSeams(before, after), periods
 }
@@ -46,13 +49,13 @@ func releaseSeams(before, after plan.Release) (losses sweep.LossList) {
 	return losses
 }
 
-func windowSeams(old, next *plan.Plan, watermark dataflow.Time) (losses sweep.LossList) {
+func windowSeams(old, next *plan.Plan, h *catalogue.Handover, watermark dataflow.Time) (losses sweep.LossList) {
 	for _, seam := range next.Seams(old, watermark) {
 		switch {
 		case !seam.Known:
 			losses = append(losses, sweep.Repetition(fmt.Sprintf("the windows change, so %s would skip or count twice "+
 				"some records around the present watermark, %s", seamReaders, timeText(watermark))))
-		case seam.Old < seam.New:
+		case seam.Old < seam.New && (h.Difference == nil || !old.ClosesWindows() || !next.ClosesWindows()):
 			losses = append(losses, sweep.Loss{Text: fmt.Sprintf("at the present watermark, %s would get no window for "+
 				"the time from %s to %s", seamReaders, timeText(seam.Old), timeText(seam.New))})
 		case seam.New < seam.Old:

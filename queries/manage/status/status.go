@@ -78,8 +78,7 @@ type Status struct {
 	// Text is the spec as the user wrote it. It is absent if the spec had neither comments nor line breaks. List always
 	// omits it.
 	Text string `json:"text,omitempty"`
-	// ResultsFrom is the offset of the first result of the current version, if a rebuild has replaced an earlier
-	// version.
+	// ResultsFrom is the offset of the first result since the last rebuild. A replacement does not move it.
 	ResultsFrom log.Offset `json:"results_from,omitempty"`
 	// Version identifies the current version, once a replacement or a rebuild has followed the first one.
 	Version string `json:"version,omitempty"`
@@ -443,13 +442,13 @@ func (sr *Reader) isJustClaimed(q *catalogue.Query) bool {
 	return err == nil && sr.node.Clock.Now().UnixMilli()-doc.UpdatedMs < monitor.StallReportedAfter.Milliseconds()
 }
 
-// addVersions adds the status of a rebuild, and the offset at which the results of the current version begin.
+// addVersions adds the status of a rebuild, and the offset at which the results of the last one begin.
 func (sr *Reader) addVersions(s *Status, q *catalogue.Query, withAges bool) error {
 	parts, err := results.PartsOf(sr.docs, q, output.Results)
 	if err != nil {
 		return err
 	}
-	s.ResultsFrom = parts.Last().Base + parts.Last().From
+	s.ResultsFrom = parts.RebuiltAt(q)
 	if q.Run != "" {
 		s.Version = q.ID
 	}
@@ -489,7 +488,7 @@ func (sr *Reader) sinkStatus(q *catalogue.Query, errors map[string]string) ([]Si
 		if err != nil {
 			return nil, err
 		}
-		p, found, err := results.SinkProgress(sr.docs, sr.config.Spaces, q, to, parts)
+		p, found, err := results.SinkProgress(sr.docs, sr.config.Spaces, to, parts)
 		if err != nil {
 			return nil, err
 		}

@@ -47,6 +47,9 @@ func (t *Trimmer) ifUnused(v, next *catalogue.Query) (*catalogue.Settled, error)
 	if own, err := next.Bounds(t.Docs); err != nil || next.AwaitsTakeover(&own) {
 		return nil, err
 	}
+	if inUse, err := t.isUsedByDifference(v, next); inUse || err != nil {
+		return nil, err
+	}
 	for i := range v.Sinks {
 		to := &v.Sinks[i]
 		if done, err := t.passedBy(v, to); err != nil || done < saved.Ends[to.Log] {

@@ -21,6 +21,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/node/supervisor"
 	"leat/queries/output"
+	"leat/queries/results"
 	"leat/queries/results/view"
 	"leat/queries/sink"
 	"leat/queries/stored/catalogue"
@@ -142,6 +143,15 @@ func (t *Trimmer) enforce(ctx context.Context, q *catalogue.Query, keep bus.Rete
 			if err != nil && fault.KindOf(err) != fault.NotFound { // NotFound: the log is not open yet, or deleted
 				return fmt.Errorf("trim the %s of query %q: %w", of, q.Name, err)
 			}
+			if of == output.Results {
+				bytes, err := t.enforceInDifference(ctx, v, left, keep.MaxBytes > 0 && left.MaxBytes <= 0)
+				if err != nil && fault.KindOf(err) != fault.NotFound {
+					return fmt.Errorf("trim the difference of query %q: %w", q.Name, err)
+				}
+				if keep.MaxBytes > 0 {
+					left.MaxBytes -= bytes
+				}
+			}
 		}
 	}
 	return nil
@@ -183,6 +193,13 @@ func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
 			return err
 		}
 	}
+	if awaits, err := results.AwaitsDifference(t.Docs, q, oldest.ID); awaits {
+		return err
+	}
+	differing, isGone, err := t.trimmedDifference(oldest)
+	if err != nil || !isGone {
+		return err
+	}
 	for of, end := range saved.Ends {
 		if p, err := t.Topics.Partition(of.Topic(oldest.ID), 0); end > 0 && oldest.HasLog(of) &&
 			(err != nil || p.First < end) {
@@ -198,6 +215,12 @@ func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
 		e.Earlier, e.Before = e.Earlier[1:], maps.Clone(e.Before)
 		if e.Before == nil {
 			e.Before = map[output.Log]log.Offset{}
+		}
+		if oldest.Handover == nil {
+			e.RebuiltAt = e.Before[output.Results]
+		}
+		if differing > 0 {
+			e.Before[output.Results] += differing
 		}
 		for of, end := range saved.Ends {
 			e.Before[of] += end - oldest.BackfillEnd(&saved, of)
@@ -244,6 +267,9 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 	}
 	if of == output.Results && now.AwaitsSweep(q.ID) || now.Resumes != q.Resumes { // an edit may have added a sink
 		return nil
+	}
+	if awaits, err := results.AwaitsDifference(t.Docs, now, q.ID); awaits && of == output.Results {
+		return err
 	}
 	if of == output.Results && q.Parsed.Rows.HasView() && q.Role != catalogue.Replaced { // other logs have no view
 		options := view.TrimOptions{Overdue: t.overdue(q, p.First), Fence: txn.Fence}

@@ -41,6 +41,8 @@ type Subscription struct {
 	seed    maphash.Seed
 	unknown bool // shown has yet to be filled after a resume
 
+	awaitsDifference bool // the version has been replaced, and its successor has yet to say what has changed
+
 	// These are closed at the next change since Next was last called.
 	docsChanged, catalogueChanged <-chan struct{}
 }
@@ -200,7 +202,7 @@ func (s *Subscription) Next(ctx context.Context, take func(Change) error) error 
 	if err != nil {
 		return err
 	}
-	if q.ID != s.at.id {
+	if !q.Has(s.at.id) {
 		return errGone(q.Name, becauseReplaced)
 	}
 	if err := s.columns.check(ctx, config.Catalogue, s.query, q); err != nil {
@@ -239,6 +241,11 @@ func (s *Subscription) deliver(ctx context.Context, rows *Rows, take func(Change
 
 // advance passes on the changes up to the end of the last epoch or round.
 func (s *Subscription) advance(ctx context.Context, take func(Change) error) error {
+	for s.at.id != s.query.ID {
+		if err := s.passReplacement(ctx, s.query, take); err != nil || s.awaitsDifference {
+			return err
+		}
+	}
 	l := s.views.logsOf(s.query)
 	if err := l.load(); hasNoLog(err) {
 		return nil // the job has not begun, or the catalogue is about to change
@@ -326,7 +333,8 @@ func (s *Subscription) Changed(ctx context.Context) <-chan struct{} {
 	}
 	// New results are needed, and a checkpoint that covers them. That of a round may come long after the results.
 	events, catalogue := []<-chan struct{}{s.docsChanged}, s.catalogueChanged
-	if grown, err := s.views.config.Topics.Wait(output.Results.Topic(s.at.id), 0, s.at.offset); err == nil {
+	grown, err := s.views.config.Topics.Wait(output.Results.Topic(s.at.id), 0, s.at.offset)
+	if err == nil && !s.awaitsDifference {
 		events = append(events, grown)
 	}
 	go func() { // ends with ctx at the latest

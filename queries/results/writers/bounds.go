@@ -58,7 +58,7 @@ func (w *writer) Written(ctx context.Context, rows log.Offset) (bool, error) {
 func (w *writer) progress() (p sink.Progress, err error) {
 	parts, err := results.PartsOfSink(w.index.docs, w.Version, &w.To)
 	if err == nil {
-		p, _, err = results.SinkProgress(w.index.docs, w.index.spaces, w.Version, w.To, parts)
+		p, _, err = results.SinkProgress(w.index.docs, w.index.spaces, w.To, parts)
 	}
 	return p, err
 }

@@ -43,6 +43,8 @@ type Entry struct {
 	Discarded []Version `json:"discarded,omitempty"`
 	// Before has, for each log, the number of rows of the versions that have been removed from Earlier.
 	Before map[output.Log]log.Offset `json:"before,omitempty"`
+	// RebuiltAt is the offset of the first result of the last rebuild among those versions.
+	RebuiltAt log.Offset `json:"rebuilt_at,omitempty"`
 	// Run is the ID of the first version since the query was created or restarted. It is empty until a rebuild has
 	// replaced that version.
 	Run string `json:"run,omitempty"`

@@ -14,11 +14,12 @@ import (
 // Handover says how a version takes over from its predecessor, which is the version before it in the same shard. See
 // package change for the protocol. It is immutable.
 type Handover struct {
-	// These four are passed on in engine.Predecessor.
-	OwnStart     []string `json:"own_start,omitempty"`
-	Counterparts []int    `json:"counterparts,omitempty"`
-	NewTables    bool     `json:"new_tables,omitempty"`
-	SameTime     bool     `json:"same_time,omitempty"`
+	// These five are passed on in engine.Predecessor.
+	OwnStart     []string       `json:"own_start,omitempty"`
+	Counterparts []int          `json:"counterparts,omitempty"`
+	NewTables    bool           `json:"new_tables,omitempty"`
+	SameTime     bool           `json:"same_time,omitempty"`
+	Alarms       map[string]int `json:"alarms,omitempty"`
 	// Readers means that the queries which depend on the predecessor get handovers too, apart from those named in Except.
 	// They have to read all of its results before it is replaced.
 	Readers bool     `json:"readers,omitempty"`
@@ -30,6 +31,8 @@ type Handover struct {
 	// AllowLoss lets the version take over although it lacks records that the predecessor has used, or the predecessor
 	// has stopped in the middle of its output.
 	AllowLoss bool `json:"allow_loss,omitempty"`
+	// Difference is nil if the rows of both versions are final, or if the cluster lacked feature.Changes.
+	Difference *Difference `json:"difference,omitempty"`
 	// PausedAt is Entry.Resumes of a query that was paused when the handover was requested.
 	PausedAt *uint64 `json:"paused_at,omitempty"`
 	// Warnings describe the records that only one of the two versions has left out. They are set at the replacement.

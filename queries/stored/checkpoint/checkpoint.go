@@ -68,8 +68,8 @@ type Checkpoint struct {
 	// Advanced is the watermark up to which all windows have been emitted; absent before the first. While closing
 	// windows takes several epochs, the watermark of the sources is ahead of it.
 	Advanced *int64 `json:"advanced,omitempty"`
-	// OldestSession is the start of the oldest open session, for queries that read the topic of a sink; absent if there is
-	// no such session or sink.
+	// OldestSession is the start of the oldest open session, for queries that read the topic of a sink and for the
+	// difference after a replacement; absent if there is no such session, or neither such a sink nor "emit": "changes".
 	OldestSession *int64 `json:"oldest_session,omitempty"`
 	// Now is absent if the query does not use now().
 	Now *NowProgress `json:"now,omitempty"`
@@ -87,6 +87,8 @@ type Checkpoint struct {
 	// TookOver has the ends of the logs when this run took over from its predecessor. The rows before them repeat the
 	// work of the predecessor. It is absent unless the version has a handover, and until that is complete.
 	TookOver map[output.Log]log.Offset `json:"took_over,omitempty"`
+	// OpenAtTakeover is the start of the oldest window that was open then; absent if no window had closed.
+	OpenAtTakeover *int64 `json:"open_at_takeover,omitempty"`
 }
 
 // ClosedBefore returns the time such that all windows of the given length that start before it are closed.

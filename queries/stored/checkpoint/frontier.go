@@ -41,10 +41,18 @@ func (c *Checkpoint) Frontier() Frontier {
 
 // OutputWatermark returns Frontier.Watermark.
 func (c *Checkpoint) OutputWatermark() dataflow.Time {
+	if c.Advanced != nil && c.Completed {
+		return dataflow.Time(*c.Advanced)
+	}
+	return c.ResultsWatermark()
+}
+
+// ResultsWatermark returns the watermark that has reached the results.
+func (c *Checkpoint) ResultsWatermark() dataflow.Time {
 	if c.Advanced == nil {
 		return dataflow.MinTime
 	}
-	if w := c.Steps[output.ResultsStep].Watermark; w != nil && !c.Completed { // joins hold it back
+	if w := c.Steps[output.ResultsStep].Watermark; w != nil { // joins hold it back
 		return dataflow.Time(min(*c.Advanced, *w))
 	}
 	return dataflow.Time(*c.Advanced)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"leat/dataflow/keyed"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/output"
@@ -115,4 +116,17 @@ func (r *Reader) Replay(ctx context.Context, from, to log.Offset, maxBytes int64
 		})
 	}
 	return last, err
+}
+
+// ReplayMap is like Replay for the entries of one keyed.Map. apply gets the key that an entry has in that map, and an
+// empty value for a deletion.
+func (r *Reader) ReplayMap(ctx context.Context, from, to log.Offset, id keyed.ID, apply func(key, value []byte)) error {
+	const headBytes = 3 // the group, the node and the space, see package keyed
+	_, err := r.Replay(ctx, from, to, 0, func(key, value []byte, _ bool) error {
+		if len(key) >= headBytes && (keyed.ID{Node: key[1], Space: key[2]}) == id {
+			apply(key[headBytes:], value)
+		}
+		return nil
+	})
+	return err
 }

@@ -21,6 +21,7 @@ type Status struct {
 	}
 	Partitions   []Partition
 	Sinks        []struct{ Written int }
+	Spec         json.RawMessage
 	Rebuild      json.RawMessage
 	ResultsFrom  int                   `json:"results_from"`
 	ResultsBytes int64                 `json:"results_bytes"`

@@ -15,6 +15,7 @@ import (
 	"leat/queries/engine/monitor"
 	"leat/queries/node/supervisor"
 	"leat/queries/output"
+	"leat/queries/results"
 	"leat/queries/results/view"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
@@ -46,7 +47,8 @@ type Cleaner struct {
 
 // logTopics returns the topics of all logs that the version with the given ID may have.
 func logTopics(id string) []string {
-	return append(output.Topics(id), output.View.Topic(id), output.Keyed.Topic(id))
+	return append(output.Topics(id), output.View.Topic(id), output.Keyed.Topic(id),
+		output.Results.Topic(catalogue.DifferenceID(id)))
 }
 
 // cleanupTimeout limits how long a cleanup may delay other queries if a shard has no quorum.
@@ -84,6 +86,12 @@ func (cl *Cleaner) CleanUp(ctx context.Context, list []*catalogue.Query, sequenc
 func (cl *Cleaner) DeleteUnusedLogs(ctx context.Context, list []*catalogue.Query) error {
 	var unused []string
 	for _, q := range list {
+		for _, v := range q.Discarded {
+			name := output.Results.Topic(catalogue.DifferenceID(v.ID))
+			if _, exists := cl.Topics.Topic(name); exists && cl.Node.Leads(v.Shard) {
+				unused = append(unused, name)
+			}
+		}
 		for _, v := range slices.Concat(q.Discarded, q.Earlier) {
 			for _, of := range []output.Log{output.State, output.Keyed, output.View, output.Results, output.Late, output.Dead} {
 				if _, exists := cl.Topics.Topic(of.Topic(v.ID)); exists && !v.HasLog(of) && cl.Node.Leads(v.Shard) {
@@ -130,8 +138,10 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	if err := cl.deleteLogs(ctx, logTopics(left.ID)); err != nil {
 		return err
 	}
-	if err := topic.DeletePositions(ctx, cl.Docs, left.Shard, left.ID); err != nil {
-		return fmt.Errorf("clean up after query %s: %w", left.ID, err)
+	for _, id := range []string{left.ID, catalogue.DifferenceID(left.ID)} {
+		if err := topic.DeletePositions(ctx, cl.Docs, left.Shard, id); err != nil {
+			return fmt.Errorf("clean up after query %s: %w", left.ID, err)
+		}
 	}
 	txns := []bus.Txn{{Shard: left.Shard, Deletes: DocumentKeys(left.ID)}}
 	if left.KV != "" {
@@ -152,5 +162,6 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 
 // DocumentKeys returns the keys of all documents that the query version with the given ID may store in its shard.
 func DocumentKeys(id string) []string {
-	return append(sink.Keys(id), checkpoint.Key(id), storedfailure.Key(id), monitor.ReportKey(id), view.CopyKey(id))
+	return append(sink.Keys(id), checkpoint.Key(id), storedfailure.Key(id), monitor.ReportKey(id), view.CopyKey(id),
+		results.DifferenceKey(id), sink.ProgressKey(catalogue.DifferenceID(id), output.Results))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/log/bus"
+	"leat/queries/results"
 	"leat/queries/results/view"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
@@ -71,7 +72,8 @@ func (cl *Cleaner) scheduleOrphans(ctx context.Context, stored []catalogue.Clean
 func (cl *Cleaner) versionsWithData() (all []catalogue.Cleanup, err error) {
 	shards := make(map[string]uint64) // maps a version ID to a shard that holds its data
 	for topic, shard := range cl.Topics.InternalTopics() {
-		if _, id, _ := strings.Cut(topic, "/"); cl.Node.Leads(shard) && slices.Contains(logTopics(id), topic) {
+		_, id, _ := strings.Cut(topic, "/")
+		if id = catalogue.VersionID(id); cl.Node.Leads(shard) && slices.Contains(logTopics(id), topic) {
 			shards[id] = shard
 		}
 	}
@@ -79,13 +81,16 @@ func (cl *Cleaner) versionsWithData() (all []catalogue.Cleanup, err error) {
 		if !cl.Node.Leads(shard) {
 			continue
 		}
-		for _, prefix := range []string{bus.ProgressPrefix, checkpoint.Key(""), storedfailure.Key(""), view.CopyKey("")} {
+		for _, prefix := range []string{
+			bus.ProgressPrefix, checkpoint.Key(""), storedfailure.Key(""), view.CopyKey(""), results.DifferenceKey(""),
+		} {
 			docs, err := cl.Docs.Docs(shard, prefix)
 			if err != nil {
 				return nil, err
 			}
 			for _, doc := range docs {
-				if id, _, _ := strings.Cut(doc.Key[len(prefix):], "/"); slices.Contains(DocumentKeys(id), doc.Key) {
+				id, _, _ := strings.Cut(doc.Key[len(prefix):], "/")
+				if id = catalogue.VersionID(id); slices.Contains(DocumentKeys(id), doc.Key) {
 					shards[id] = shard
 				}
 			}

@@ -16,7 +16,6 @@ import (
 	"leat/queries/results"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
-	"leat/queries/stored/checkpoint"
 )
 
 // Config configures a Fetcher.
@@ -150,13 +149,14 @@ func (f *Fetcher) WaitResults(name string, offset log.Offset) (<-chan struct{}, 
 	}
 	last := parts.Last()
 	// After a rebuild, the newest readable results may still belong to a replaced version, v. In that case, wait until v's
-	// checkpoint records v's final offsets. Only then do the results of the next version become readable.
-	if v := q.WithEarlier()[len(parts)-1]; v.Shard != q.Shard {
+	// checkpoint records v's final offsets, and the difference of the next version is done, which is then in the same
+	// shard. Only then do the results of the next version become readable.
+	if v := last.Of; v.Shard != q.Shard {
 		changed = f.config.Docs.DocsChanged(v.Shard)
-		if saved, _, _ := checkpoint.Load(f.config.Docs, v.Shard, v.ID); saved.Ends != nil {
-			retired := make(chan struct{})
-			close(retired)
-			return retired, nil
+		if now, err := results.PartsOf(f.config.Docs, q, output.Results); err != nil || len(now) > len(parts) {
+			extended := make(chan struct{})
+			close(extended)
+			return extended, nil
 		}
 	}
 	r := f.config.Runner.Find(q.ID)

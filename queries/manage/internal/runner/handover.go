@@ -12,6 +12,8 @@ import (
 	"leat/log"
 	"leat/queries/engine"
 	"leat/queries/output"
+	"leat/queries/plan"
+	"leat/queries/relation"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
 	"leat/queries/stored/moments"
@@ -124,6 +126,11 @@ func (r *Run) needsNoJobToHalt(saved *checkpoint.Checkpoint) bool {
 	if r.handover.mustMarkHalt.Load() && !saved.Halted {
 		return false
 	}
+	// The next version reads the firing alarms from the saved state.
+	hasPattern := func(stage *plan.Query) bool { return relation.Has[relation.Pattern](stage.Rows) }
+	if saved.Deferred != nil && r.query.Parsed != nil && slices.ContainsFunc(r.query.Parsed.All, hasPattern) {
+		return false
+	}
 	isClean := !saved.IsWithinOutput() && (saved.ReadsEvenly() || r.query.Paused)
 	return r.handover.isAskedToHalt() && saved.Generation > 0 && isClean && !r.query.AwaitsTakeover(saved)
 }
@@ -200,6 +207,7 @@ func (u *Runner) describePredecessor(v *catalogue.Query, h *handover) (*engine.P
 	return &engine.Predecessor{
 		ID: versions[at-1].ID, OwnStart: v.Handover.OwnStart, SameTime: v.Handover.SameTime, Backfills: backfills,
 		Counterparts: v.Handover.Counterparts, NewTables: v.Handover.NewTables, AllowLoss: v.Handover.AllowLoss,
+		Alarms: v.Handover.Alarms,
 		LastCut: func() *moments.Cut {
 			if r := u.Find(versions[at-1].ID); r != nil {
 				return r.handover.lastCut.Load()
@@ -244,6 +252,7 @@ func (u *Runner) awaitTakeover(r *Run) bool {
 	if r.query.Handover == nil {
 		return true
 	}
-	_, ok := u.awaitCheckpoint(r, r.query, func(c *checkpoint.Checkpoint) bool { return !r.query.AwaitsTakeover(c) })
+	tookOver := func(c *checkpoint.Checkpoint) bool { return !r.query.AwaitsTakeover(c) }
+	_, ok := u.awaitCheckpoint(r.Context(), r.query, tookOver)
 	return ok
 }

@@ -44,38 +44,56 @@ func (u *Runner) startSinks(r *Run, q *catalogue.Query) {
 				return
 			}
 			for _, s := range sinks[at] {
+				if s.Version.GetsDifference(&s.To) {
+					u.pumpDifference(r, s)
+				}
 				u.pump(r, s)
 			}
 		})
 	}
 }
 
-// pump copies rows to sink s until the run is stopped. For a replaced version, it returns when all rows have been
-// written. A permanent error makes the query fail, unless s belongs to a replaced version.
+// logRange is the part of a log that a pump copies. The fields are those of sink.Config.
+type logRange struct {
+	id                      string
+	start, backfillEnd, end log.Offset
+}
+
+// pump copies the rows of a version to its sink s until the run is stopped. For a replaced version, it returns when all
+// rows have been written.
 func (u *Runner) pump(r *Run, s catalogue.Sink) {
-	v, to := s.Version, s.To
 	backfillEnd, end, ok := u.awaitRange(r, s)
-	start := backfillEnd
-	if v.GetsBackfill(&to) {
-		start = 0
+	rows := logRange{s.Version.ID, backfillEnd, backfillEnd, end}
+	if s.Version.GetsBackfill(&s.To) {
+		rows.start = 0
 	}
-	if !ok || end <= start {
+	if ok {
+		u.pumpRange(r, s, rows)
+	}
+}
+
+// pumpRange copies rows to sink s. A permanent error makes the query fail, unless s belongs to a replaced version.
+func (u *Runner) pumpRange(r *Run, s catalogue.Sink, rows logRange) {
+	v, to := s.Version, s.To
+	if rows.end <= rows.start {
 		return
 	}
 	config := sink.Config{
-		ID: v.ID, Shard: v.Shard, Sink: to, Start: start, BackfillEnd: backfillEnd, End: end,
+		ID: rows.id, Shard: v.Shard, Sink: to, Start: rows.start, BackfillEnd: rows.backfillEnd, End: rows.end,
 		Logs: u.topics, Docs: u.docs, DeadLetters: r.query.ID, RunShard: r.query.Shard, FirstName: v.FirstName,
 		Spaces: u.config.Spaces, Driver: u.Driver(&to.Target), Name: v.Name,
 		Patience: &sink.Patience{}, Clock: u.node.Clock,
 		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, LossyKeyText: v.Rules().LossyKeyText,
-		Query: sinkQuery{u, s}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,
-		Flush:         sinkQuery{u, s}.flush,
+		Query: sinkQuery{u, s, rows.id}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,
+		Flush:         sinkQuery{u, s, rows.id}.flush,
 		Healthy:       func() { r.monitor.SinkWorks(to) },
 		RowType:       func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
 		WidestRowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.WidestRowType(ctx, v) },
 	}
-	u.addSweep(&config, r, v)
-	if to.Log == output.Results {
+	if rows.id == v.ID {
+		u.addSweep(&config, r, v)
+	}
+	if to.Log == output.Results && rows.id == v.ID {
 		config.Rounds, config.Tables = rounds{u.docs, v}, v.TablesFingerprint()
 		config.Superseded = config.Tables != "" && v.Role == catalogue.Replaced && !v.HasHistory() && u.awaitsSweep(v)
 	}
@@ -141,7 +159,7 @@ func (u *Runner) awaitRange(r *Run, s catalogue.Sink) (backfillEnd, end log.Offs
 	if v.Role != catalogue.Replaced && v.Handover == nil {
 		return 0, math.MaxInt64, true
 	}
-	saved, ok := u.awaitCheckpoint(r, v, func(c *checkpoint.Checkpoint) bool {
+	saved, ok := u.awaitCheckpoint(r.Context(), v, func(c *checkpoint.Checkpoint) bool {
 		return c.Ends != nil || v.Role != catalogue.Replaced && c.TookOver != nil
 	})
 	backfillEnd = v.BackfillEnd(&saved, s.To.Log)
@@ -151,21 +169,21 @@ func (u *Runner) awaitRange(r *Run, s catalogue.Sink) (backfillEnd, end log.Offs
 	return backfillEnd, saved.Ends[s.To.Log], ok
 }
 
-// awaitCheckpoint waits until a condition is true of the checkpoint of v. ok is false if the run is stopped first.
+// awaitCheckpoint waits until a condition is true of the checkpoint of v. ok is false if ctx ends first.
 func (u *Runner) awaitCheckpoint(
-	r *Run, v *catalogue.Query, is func(*checkpoint.Checkpoint) bool,
+	ctx context.Context, v *catalogue.Query, is func(*checkpoint.Checkpoint) bool,
 ) (_ checkpoint.Checkpoint, ok bool) {
 	for {
 		changed := u.docs.DocsChanged(v.Shard)
 		saved, _, err := checkpoint.Load(u.docs, v.Shard, v.ID)
 		if err != nil {
-			u.node.Logger.Debug("queries: the checkpoint of a version could not be read", "query", r.query.Name, "err", err)
+			u.node.Logger.Debug("queries: the checkpoint of a version could not be read", "query", v.Name, "err", err)
 		} else if is(&saved) {
 			return saved, true
 		}
 		select {
 		case <-changed:
-		case <-r.Context().Done():
+		case <-ctx.Done():
 			return saved, false
 		}
 	}

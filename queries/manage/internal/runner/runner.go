@@ -84,6 +84,9 @@ type Runner struct {
 	guard   *crashGuard
 	runs    *supervisor.Supervisor[*Run]
 	saves   *supervisor.Supervisor[struct{}] // tasks that recompute and save the unsaved state of paused queries
+	// differences has the tasks that write the differences after replacements. One of them at a time holds comparing.
+	differences *supervisor.Supervisor[struct{}]
+	comparing   chan struct{}
 	// tablesChanged is signaled when a job finds that its source tables have changed.
 	tablesChanged chan struct{}
 	// handedOver is signaled when a job has halted, or has reached a predecessor that is halting.
@@ -96,6 +99,7 @@ func New(c Config) *Runner {
 		config: c, node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue,
 		buffers: newBuffers(&c), turns: turns.NewAllowance(c.CommitRate), guard: newCrashGuard(&c),
 		runs: supervisor.New[*Run](c.Node), saves: supervisor.New[struct{}](c.Node),
+		differences: supervisor.New[struct{}](c.Node), comparing: make(chan struct{}, 1),
 		tablesChanged: make(chan struct{}, 1), handedOver: make(chan struct{}, 1),
 	}
 }
@@ -107,6 +111,7 @@ func (u *Runner) Run(ctx context.Context, reconcile func(context.Context) error)
 	defer background.Close()
 	background.Go(u.guard.countCrash)
 	defer u.saves.Apply(ctx, nil)
+	defer u.differences.Apply(ctx, nil)
 	u.runs.Run(ctx, u.catalogue.Changed, "queries: the catalogue could not be followed", reconcile)
 }
 
@@ -131,7 +136,7 @@ func (u *Runner) TablesChanged() <-chan struct{} { return u.tablesChanged }
 // A paused query may have a version that runs until it has taken over.
 func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
 	var tasks []supervisor.Task[*Run]
-	var saves []supervisor.Task[struct{}]
+	var saves, differences []supervisor.Task[struct{}]
 	hasReaders := map[string]bool{} // by the name of the query
 	for _, q := range list {
 		for _, writer := range q.WriterNames() {
@@ -140,6 +145,7 @@ func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
 	}
 	demands := demandsOnReaders(list)
 	for _, q := range list {
+		differences = append(differences, u.differenceTasks(q)...)
 		for _, v := range q.Jobs() {
 			if q.Paused && !v.RunsWhilePaused() {
 				saves = append(saves, u.saveTask(v))
@@ -154,6 +160,7 @@ func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
 	u.saves.Apply(ctx, slices.DeleteFunc(slices.Clone(saves), hasRun))
 	u.runs.Apply(ctx, tasks)
 	u.saves.Apply(ctx, saves)
+	u.differences.Apply(ctx, differences)
 }
 
 // task returns the supervisor task that runs version q. Resuming or editing the query increments q.Resumes, the task's

@@ -17,6 +17,7 @@ import (
 type sinkQuery struct {
 	runner *Runner
 	catalogue.Sink
+	id string // that of the version, or of its difference
 }
 
 func (f sinkQuery) Base() (log.Offset, error) {
@@ -29,7 +30,7 @@ func (f sinkQuery) Base() (log.Offset, error) {
 		return 0, err
 	}
 	for _, part := range parts {
-		if part.Topic == f.To.Log.Topic(f.Version.ID) {
+		if part.ID == f.id {
 			return part.Base, nil
 		}
 	}
@@ -42,12 +43,14 @@ func (f sinkQuery) Earlier() (list []sink.Version) {
 		return nil // this version no longer exists, so its pump is about to be stopped
 	}
 	for _, v := range q.WithDiscarded() {
-		if v.ID == f.Version.ID {
-			break
-		}
 		at := slices.IndexFunc(v.Sinks, func(to sink.Sink) bool { return to.Log == f.To.Log && to.String() == f.To.String() })
-		if at >= 0 && f.runner.node.HasLeader(v.Shard) {
-			list = append(list, sink.Version{ID: v.ID, Shard: v.Shard, Sink: v.Sinks[at]})
+		for _, id := range []string{catalogue.DifferenceID(v.ID), v.ID} {
+			if id == f.id {
+				return list
+			}
+			if at >= 0 && f.runner.node.HasLeader(v.Shard) && (id == v.ID || v.GetsDifference(&v.Sinks[at])) {
+				list = append(list, sink.Version{ID: id, Shard: v.Shard, Sink: v.Sinks[at]})
+			}
 		}
 	}
 	return list
@@ -56,7 +59,7 @@ func (f sinkQuery) Earlier() (list []sink.Version) {
 // flush implements sink.Config.Flush.
 func (f sinkQuery) flush() (before log.Offset, changed <-chan struct{}) {
 	changed = f.runner.catalogue.Changed()
-	if q, err := f.runner.catalogue.Find(f.Version.Name); err == nil && q.ID == f.Version.ID {
+	if q, err := f.runner.catalogue.Find(f.Version.Name); err == nil && q.ID == f.id {
 		before = q.FlushBefore
 	}
 	return before, changed

@@ -56,6 +56,9 @@ func movedLogs(q *catalogue.Query, shard uint64) (topics []string) {
 				topics = append(topics, of.Topic(v.ID))
 			}
 		}
+		if v.HasDifference() {
+			topics = append(topics, output.Results.Topic(catalogue.DifferenceID(v.ID)))
+		}
 	}
 	return topics
 }
@@ -64,7 +67,7 @@ func movedLogs(q *catalogue.Query, shard uint64) (topics []string) {
 func idsOf(logs []string) (ids []string) {
 	for _, topic := range logs {
 		_, id, _ := strings.Cut(topic, "/")
-		ids = append(ids, id)
+		ids = append(ids, catalogue.VersionID(id))
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)

@@ -1,0 +1,60 @@
+package view
+
+import (
+	"context"
+	"slices"
+
+	"leat/queries/output"
+	"leat/queries/relation"
+	"leat/queries/results"
+	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
+)
+
+// A subscription outlives a replacement if the difference between the two versions is that between their views. It is
+// not if some rows are final or have windows, and it would not help a subscriber whose keys have another meaning.
+
+// continuesView reports whether that is so for a version next that follows old.
+func continuesView(old, next *catalogue.Query) bool {
+	isTable := func(v *catalogue.Query) bool {
+		return v.Parsed != nil && v.Parsed.Rows.Changes != relation.AppendOnly && !v.Parsed.Rows.Windowed
+	}
+	return next.HasDifference() && !next.Handover.Difference.Rekeyed && isTable(old) && isTable(next)
+}
+
+// passReplacement passes on the last changes of the subscription's version and the difference of the next one, and
+// moves the mark to that version of q. If the difference is not done, it sets s.awaitsDifference instead.
+func (s *Subscription) passReplacement(ctx context.Context, q *catalogue.Query, take func(Change) error) error {
+	at := slices.IndexFunc(q.Earlier, func(v *catalogue.Query) bool { return v.ID == s.at.id })
+	if at < 0 || !continuesView(q.Earlier[at], q.WithEarlier()[at+1]) {
+		return errGone(q.Name, becauseReplaced)
+	}
+	old, next, docs := q.Earlier[at], q.WithEarlier()[at+1], s.views.config.Docs
+	d, _, err := results.LoadDifference(docs, next)
+	if s.awaitsDifference = !d.Done; err != nil || !d.Done {
+		return err
+	}
+	last, _, err := checkpoint.Load(docs, old.Shard, old.ID)
+	if err != nil {
+		return err
+	}
+	own, _, err := checkpoint.Load(docs, next.Shard, next.ID)
+	if err != nil {
+		return err
+	}
+	if last.Ends == nil || own.TookOver == nil {
+		return errGone(q.Name, becauseReplaced)
+	}
+	for _, r := range []output.Range{
+		output.Results.Range(old.ID, s.at.offset, last.Ends[output.Results]),
+		output.Results.Range(catalogue.DifferenceID(next.ID), d.From, d.End),
+	} {
+		l := s.views.logsOf(old)
+		l.topic, s.at.offset = r.Topic, r.From
+		if err := s.readChanges(ctx, l, r.To, nil, take); err != nil {
+			return err
+		}
+	}
+	s.at = s.views.markOf(next, own.TookOver[output.Results])
+	return nil
+}
