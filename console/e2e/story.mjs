@@ -180,21 +180,14 @@ check('late rows and dead letters stand beside their reasons', async () => {
   assert.match(await row.innerText(), /JSON/)
 })
 
-check('an edited query goes on, or is replaced where its state does not fit', async () => {
+check('an edited query has the rows of a fresh run', async () => {
   await press(page, page.getByRole('link', { name: 'Edit', exact: true }))
   await editor.getByText('"dest != \\"LAX\\""').waitFor()
-  const filter = 'dest == "LAX"'
-  await write(JSON.stringify({ ...spec, filter }))
-  await page.getByText('Saving keeps the state. /filter applies from now on.').waitFor()
+  await write(JSON.stringify({ ...spec, filter: 'dest == "LAX"', source: { ...spec.source, max_out_of_orderness: '400d' } }))
+  await page.getByText(/^Saving computes the state again.* A dry run reads no records/).waitFor()
   await press(page, button('Save'))
-  await ledger(({ read, used, filtered }) => read === 32_736 && used > filtered)
-  await press(page, page.getByRole('link', { name: 'Edit', exact: true }))
-  await editor.getByText('"dest == \\"LAX\\""').waitFor()
-  await write(JSON.stringify({ ...spec, filter, window: { tumbling: '2h' } }))
-  await page.getByText(/^Saving computes the state again/).waitFor()
-  await press(page, button('Save'))
-  await press(page, page.getByRole('dialog').getByRole('button', { name: 'Replace' }))
   await ledger(({ read, filtered }) => read === 32_736 && filtered > 30_000)
+  await becomes(async () => (await call('GET', '/queries/by_schedule')).rebuild, undefined)
 })
 
 check('an unfinished edit outlasts other pages, and stays out of new queries', async () => {

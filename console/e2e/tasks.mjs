@@ -231,7 +231,7 @@ check('write a query with a stage, whose name and members are completed, and see
   await call('DELETE', '/queries/staged')
 })
 
-check('edit a query and keep its state: 2 clicks', () =>
+check('change a query: 2 clicks', () =>
   within(2, '/queries/by_shop', async () => {
     const before = (await call('GET', '/queries/by_shop')).rows.in
     await page.getByRole('link', { name: 'Edit', exact: true }).click()
@@ -243,8 +243,10 @@ check('edit a query and keep its state: 2 clicks', () =>
     await page.keyboard.insertText(JSON.stringify({ ...spec, having: 'sold > 2' }))
     await button('Save').click()
     await page.getByRole('heading', { name: 'by_shop', level: 1, exact: true }).waitFor()
-    const after = await call('GET', '/queries/by_shop')
-    assert.deepEqual([after.spec.having, after.rows.in], ['sold > 2', before])
+    await becomes(async () => {
+      const after = await call('GET', '/queries/by_shop')
+      return [after.spec.having, after.rows.in, after.rebuild]
+    }, ['sold > 2', before, undefined])
   }))
 
 check('the comments of a spec are kept by the node, and the query does not stop for them', async () => {
@@ -518,7 +520,7 @@ check('the operators of stages and joins fit the page, and without times no row 
 check('a query whose first window is open says above its plot what it waits for', async () => {
   await call('POST', '/queries', { name: 'by_day', source: { topic: 'clicks', event_time: 'at' }, window: { tumbling: '1d' }, aggregate: { n: 'count()' } })
   await page.goto(`${node.address}/#/queries/by_day`)
-  await page.locator('.no-rows:has(~ * .plot) code', { hasText: 'PUT /queries/by_day?state=' }).waitFor()
+  await page.locator('.no-rows:has(~ * .plot) code', { hasText: 'PUT /queries/by_day' }).waitFor()
   await call('DELETE', '/queries/by_day')
 })
 

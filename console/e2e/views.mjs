@@ -1,4 +1,4 @@
-// Materialized views: their editor, and what their pages show.
+// Materialized views: their editor, and what their pages show. Also the changes of specs that would lose rows.
 import assert from 'node:assert/strict'
 import { becomes, caller, launch, layoutFaults, openPage, runChecks, startNode } from './browser.mjs'
 
@@ -23,8 +23,8 @@ const texts = (selector) => async () =>
   (await page.locator(selector).allInnerTexts()).map((text) => text.replace(/\s+/g, ' ').trim())
 const rebuilds = texts('.dependents > p, .dependents a > :last-child')
 
-async function write(text) {
-  await editor.press('Control+A')
+async function write(text, into = editor) {
+  await into.press('Control+A')
   await page.keyboard.press('Delete')
   await page.keyboard.insertText(text)
 }
@@ -109,26 +109,105 @@ check('a rebuild that loses rows needs consent, and the options of the view stay
   await open('/queries/seen/edit')
   await editor.press('Control+End')
   await page.keyboard.insertText(` WHERE page = 'a'`)
-  await page.locator('.dependents .note.amber', { hasText: 'would have to be rebuilt' }).waitFor()
+  await page.locator('.dependents .note.amber', { hasText: 'would lose or repeat data' }).waitFor()
   await page.getByText('Saving rebuilds seen, and then:').waitFor()
   const declineFromNow = async () => {
     await button('Save').click()
     await button('Apply from now on').waitFor()
     await button('Cancel').click()
-    await button('Rebuild anyway').waitFor()
+    await button('Save anyway').waitFor()
   }
   await declineFromNow()
   await button('Cancel').click()
   assert.equal((await rowsOf('TABLE seen')).length, 2)
   await declineFromNow()
-  await button('Rebuild anyway').click()
+  await button('Save anyway').click()
   await heading('seen').waitFor()
   await becomes(() => rowsOf('TABLE seen'), [{ page: 'a' }])
   assert.deepEqual((await call('GET', '/queries/seen')).spec.sink, { topic: 'seen_pages' })
+  await becomes(async () => (await call('GET', '/queries/pages')).rebuild, undefined)
   await button('Rebuild').click()
   await page.getByRole('dialog').getByRole('button', { name: 'Rebuild' }).click()
   await button('Rebuild anyway').click()
   await page.getByText('seen is being rebuilt.').waitFor()
+})
+
+const status = (name) => call('GET', `/queries/${name}`)
+const dialog = page.getByRole('dialog')
+const effects = (text) => page.locator('.effects', { hasText: text }).waitFor()
+const specEditor = page.getByRole('textbox', { name: 'Query spec' })
+
+/** Starts a query that sums up a topic of its own, and returns its spec. */
+async function startTotal(name) {
+  const topic = `${name}_in`
+  const spec = { name, source: { topic }, aggregate: { total: 'sum(n)' }, emit: 'changes', max_disk_bytes: 100_000_000 }
+  await call('POST', '/broker/topics', { name: topic, partitions: 1 })
+  await call('POST', `/broker/topics/${topic}/produce-ndjson`, '{"n":0}\n{"n":2}\n{"n":4}')
+  await call('POST', '/queries', spec)
+  await becomes(() => rowsOf(`SELECT total::int FROM ${name}`), [{ total: 6 }])
+  return spec
+}
+
+async function editSpec(spec) {
+  await open(`/queries/${spec.name}/edit`)
+  await specEditor.getByText(`${spec.name}_in`).waitFor()
+  await write(JSON.stringify(spec), specEditor)
+}
+
+check('a spec applies from now on, and a query restarts with a loss, only if the reader says so', async () => {
+  const spec = await startTotal('expiring')
+  await call('POST', '/broker/delete-before', { topic: 'expiring_in', partition: 0, before_offset: 2 })
+  await editSpec({ ...spec, having: 'total > 0' })
+  await effects('Saving keeps the state.')
+  await write(JSON.stringify({ ...spec, filter: 'n > 2' }), specEditor)
+  await effects('Saving asks first.')
+  await button('Save').click()
+  await button('Apply from now on').waitFor()
+  assert.doesNotMatch(await dialog.innerText(), /allow_loss|state=keep/)
+  assert.equal((await status('expiring')).spec.filter, undefined)
+  await button('Apply from now on').click()
+  await heading('expiring').waitFor()
+  assert.equal((await status('expiring')).spec.filter, 'n > 2')
+  await becomes(() => rowsOf('SELECT total::int FROM expiring'), [{ total: 6 }])
+  await button('Restart').click()
+  await dialog.getByRole('button', { name: 'Restart', exact: true }).click()
+  await button('Restart anyway').click()
+  await becomes(() => rowsOf('SELECT total::int FROM expiring'), [{ total: 4 }])
+})
+
+check('the question about a loss names the dependents that would break', async () => {
+  await sql('CREATE VIEW halved AS SELECT total FROM expiring')
+  await call('POST', '/broker/delete-before', { topic: 'expiring_in', partition: 0, before_offset: 3 })
+  await editSpec({ ...(await status('expiring')).spec, aggregate: { most: 'max(n)' } })
+  await button('Save').click()
+  await dialog.getByText('View "halved" does not work').waitFor()
+  await button('Cancel').click()
+})
+
+check('a late refusal is on the page of the query, and the refused text is still in the editor', async () => {
+  const spec = await startTotal('refused')
+  const failing = { ...spec, aggregate: { total: 'sum(8 % n)' } }
+  const saveSlowly = async () => {
+    await page.route('**/queries/refused?allow_loss=0', async (route) => {
+      await route.fetch()
+      await route.fulfill({ json: { name: 'refused', method: 'replace', rebuilding: true, warnings: [] } })
+    }, { times: 1 })
+    await button('Save').click()
+    await note.waitFor()
+  }
+  const note = page.getByRole('alert').filter({ hasText: 'The new spec was refused.' })
+  await editSpec(failing)
+  await saveSlowly()
+  assert.deepEqual(await layoutFaults(page), [])
+  await button('Keep the old spec').click()
+  await note.waitFor({ state: 'hidden' })
+  await page.getByRole('link', { name: 'Edit', exact: true }).click()
+  await saveSlowly()
+  await note.getByRole('link', { name: 'Edit it' }).click()
+  await effects('Saving asks first.')
+  await button('Save').click()
+  await button('Save anyway').click()
+  await becomes(async () => (await status('refused')).spec.aggregate, failing.aggregate)
 })
 
 check('a save that runs out of time counts only if the definition is stored', async () => {

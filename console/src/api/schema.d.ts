@@ -4608,12 +4608,13 @@ export interface operations {
                                     state: string;
                                 }[];
                                 loses?: string[];
-                                rebuild_loses?: string[];
+                                method?: string;
                                 refusal?: {
                                     error: string;
                                     message: string;
                                 };
                                 repeats?: string[];
+                                unchecked?: string;
                             };
                             diff?: string;
                             kind: string;
@@ -5405,16 +5406,17 @@ export interface operations {
                             state: string;
                         }[];
                         loses?: string[];
+                        method?: string;
                         name: string;
                         /** @constant */
                         ok: true;
-                        rebuild_loses?: string[];
                         rebuilding?: boolean;
                         refusal?: {
                             error: string;
                             message: string;
                         };
                         repeats?: string[];
+                        unchecked?: string;
                         warnings: string[];
                     };
                 };
@@ -5436,16 +5438,17 @@ export interface operations {
                             state: string;
                         }[];
                         loses?: string[];
+                        method?: string;
                         name: string;
                         /** @constant */
                         ok: true;
-                        rebuild_loses?: string[];
                         rebuilding?: boolean;
                         refusal?: {
                             error: string;
                             message: string;
                         };
                         repeats?: string[];
+                        unchecked?: string;
                         warnings: string[];
                     };
                 };
@@ -5657,16 +5660,17 @@ export interface operations {
                             state: string;
                         }[];
                         loses?: string[];
+                        method?: string;
                         name: string;
                         /** @constant */
                         ok: true;
-                        rebuild_loses?: string[];
                         rebuilding?: boolean;
                         refusal?: {
                             error: string;
                             message: string;
                         };
                         repeats?: string[];
+                        unchecked?: string;
                         warnings: string[];
                     };
                 };
@@ -5688,16 +5692,17 @@ export interface operations {
                             state: string;
                         }[];
                         loses?: string[];
+                        method?: string;
                         name: string;
                         /** @constant */
                         ok: true;
-                        rebuild_loses?: string[];
                         rebuilding?: boolean;
                         refusal?: {
                             error: string;
                             message: string;
                         };
                         repeats?: string[];
+                        unchecked?: string;
                         warnings: string[];
                     };
                 };
@@ -5981,6 +5986,7 @@ export interface operations {
         parameters: {
             query?: {
                 node?: string;
+                allow_loss?: string;
             };
             header?: never;
             path: {

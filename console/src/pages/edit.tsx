@@ -1,6 +1,6 @@
 import type { EditorState } from '@codemirror/state'
 import { useCallback, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
-import { call, curl, isPassing, Refusal } from '../api/client'
+import { address, call, curl, isPassing, Refusal } from '../api/client'
 import { inlineJson, isObject, memberOf, type Json } from '../api/json'
 import { textMember } from '../api/logs'
 import { changeQuery, Effects } from '../editor/assessment'
@@ -145,8 +145,10 @@ export function Edit({ name }: { name?: string }) {
     try {
       const started = await launch(text, name, original)
       if (started !== undefined) {
-        sessionStorage.removeItem(draftKey)
-        tellOutcome(name === started.name ? `${name} has the new spec` : `${started.name} started`, started.warnings)
+        if (!started.rebuilding) sessionStorage.removeItem(draftKey) // after a late refusal, the reader returns to it
+        const saved = started.rebuilding ? `${name} is being computed with the new spec` : `${name} has the new spec`
+        const untold = started.warnings?.filter((warning) => !judged.warnings.includes(warning))
+        tellOutcome(name === started.name ? saved : `${started.name} started`, untold)
         go(link(['queries', started.name]))
       }
     } catch (problem) {
@@ -173,7 +175,7 @@ export function Edit({ name }: { name?: string }) {
                 Discard changes
               </button>
             )}
-            <CopyCurl command={() => curl('post', 'queries', text)} />
+            <CopyCurl command={() => (name === undefined || renamed ? curl('post', 'queries', text) : curl('put', address('/queries/{query}', { query: name }), text))} />
             <button type="button" class="main" disabled={!ready || starting} onClick={() => void start()} title="Ctrl+Enter">
               {name === undefined || renamed ? 'Start' : 'Save'}
             </button>
@@ -218,8 +220,7 @@ function nameIn(text: string): string {
   }
 }
 
-/** Only a replacement or a rebuild has warnings that the editor has not shown yet. */
-type Launched = { name: string; warnings?: string[] }
+type Launched = { name: string; warnings?: string[]; rebuilding?: boolean }
 
 /** Starts or changes the query; undefined where the reader thought better of it. */
 async function launch(text: string, edited: string | undefined, original: string): Promise<Launched | undefined> {

@@ -67,7 +67,7 @@ function Editing({ query, original }: { query: QueryStatus; original: string }) 
     try {
       const saved = await replaceView(name, text, known.current)
       if (saved) {
-        sessionStorage.removeItem(draftKey)
+        if (!saved.rebuilding) sessionStorage.removeItem(draftKey) // after a late refusal, the reader returns to it
         announce(name, saved)
         if (route.value === here) go(link(['queries', name]))
       }

@@ -1,16 +1,16 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import { address, call, curl, type QueryStatus } from '../api/client'
+import { address, call, curl, Refusal, type QueryStatus } from '../api/client'
 import { isStale, loadHistory, record, rateOf, samplesOf } from '../api/history'
 import { inlineJson, isObject, type Json, type JsonObject } from '../api/json'
 import { deadOf, numberMember, payloadOf, resultPages, tailOf, textMember, type LogName, type Tail } from '../api/logs'
 import { Answer } from '../answer/answer'
 import { ExportButtons } from '../answer/exportbuttons'
 import { shapeOf, shapeOfSql } from '../answer/shape'
-import { despiteLosses } from '../consent'
+import { askingBeforeLoss, despiteLosses, offersLoss, reasonOf } from '../consent'
 import { useLive } from '../live'
 import { hasEventTime, holdingBack, isWindowed, lagMsOf, lagOf, shownState, specOf, troublesOf, type Trouble } from '../queries'
 import { go, link, route, setParams } from '../route'
-import { isView, loadDefinition, newestSpec } from '../sql/definition'
+import { isRefused, isView, loadDefinition, newestSpec } from '../sql/definition'
 import { Course } from '../ui/course'
 import { bytes, duration, percent, plural, rate, sentence, short } from '../ui/format'
 import { Ledger } from '../ui/ledger'
@@ -91,7 +91,7 @@ export function Query({ name }: { name: string }) {
           <Warnings texts={untold} />
         </div>
       )}
-      <Rebuild query={query} />
+      <Rebuild query={query} reload={live.reload} />
       {query.catching_up && query.catching_up.left > 0 && (
         <p class="note" style={{ marginBottom: '12px' }}>
           Rows are written once the query has caught up with its tables: {plural(query.catching_up.left, 'record')} left to read.
@@ -118,11 +118,23 @@ export function Query({ name }: { name: string }) {
   )
 }
 
-/** How far the version is that will take the place of this one. */
-function Rebuild({ query }: { query: QueryStatus }) {
+/** How far the version is that will take the place of this one, or why it will not. */
+function Rebuild({ query, reload }: { query: QueryStatus; reload: () => void }) {
   const next = query['rebuild'] as QueryStatus | undefined
   if (!next) return null
   const what = isView(query) ? 'definition' : 'spec'
+  if (isRefused(query)) {
+    const { name } = query
+    const resend = () => call('put', '/queries/{query}', { path: { query: name }, body: writtenSpec(query) })
+    return (
+      <p class="note red" role="alert" style={{ marginBottom: '12px' }}>
+        The new {what} was refused. {withCalls(reasonOf(next.error ?? ''))} <a href={link(['queries', name, 'edit'])}>Edit it</a>{' '}
+        <button type="button" class="plain" onClick={() => void attempt(resend, `${name} keeps its ${what}`, reload)}>
+          Keep the old {what}
+        </button>
+      </p>
+    )
+  }
   return (
     <p class={`note ${next.error ? 'red' : ''}`} style={{ marginBottom: '12px' }}>
       {next.error ? `The new ${what} cannot take over: ${next.error}` : `The new ${what} takes over once it has caught up: ${plural(lagOf(next), 'record')} left to read. Until then this is the old one.`}
@@ -156,8 +168,9 @@ function Actions({ query, reload }: { query: QueryStatus; reload: () => void }) 
   const restart = async () => {
     if (!(await ask(`Restart ${name}?`, 'Its results and state are emptied, and all records are read again.', 'Restart'))) return
     try {
-      const { warnings } = await call('post', '/queries/{query}/restart', { path: { query: name } })
-      tellOutcome(`${name} starts over`, warnings)
+      const run = (allow_loss: string) => call('post', '/queries/{query}/restart', { path: { query: name }, query: { allow_loss } })
+      const answer = await askingBeforeLoss('Restart', name, { run })
+      if (answer) tellOutcome(`${name} starts over`, answer.warnings)
     } catch (error) {
       tellFailure(error)
     }
@@ -167,13 +180,14 @@ function Actions({ query, reload }: { query: QueryStatus; reload: () => void }) 
     const what = 'All records are read again with the same spec, while the query keeps running. When that has caught up, all its rows are added to the results.'
     if (!(await ask(`Rebuild ${name}?`, what, 'Rebuild', false))) return
     try {
-      const send = (allowLoss: string) => call('put', '/queries/{query}', { path: { query: name }, query: { state: 'rebuild', allow_loss: allowLoss }, body: writtenSpec(query) })
-      let answer = await send('0')
-      const loss = answer.warnings.find((warning) => warning.includes('allow_loss'))
-      if (loss !== undefined) {
-        if (!(await ask(`Rebuild ${name} anyway?`, sentence(loss.slice(0, loss.lastIndexOf(';'))), 'Rebuild anyway'))) return
-        answer = await send('1')
+      const run = async (allow_loss: string) => {
+        const answer = await call('put', '/queries/{query}', { path: { query: name }, query: { state: 'rebuild', allow_loss }, body: writtenSpec(query) })
+        const loss = answer.warnings.find(offersLoss) // with an unchanged spec, the refusal is only a warning
+        if (loss !== undefined) throw new Refusal(409, 'rows_lost', loss, {})
+        return answer
       }
+      const answer = await askingBeforeLoss('Rebuild', name, { run })
+      if (!answer) return
       tellOutcome(answer.rebuilding === false ? `${name} is not rebuilt` : `${name} is being rebuilt`, answer.warnings)
       reload()
     } catch (error) {
@@ -205,7 +219,7 @@ function Actions({ query, reload }: { query: QueryStatus; reload: () => void }) 
       <a class="button" href={link(['queries', name, 'edit'])}>
         Edit
       </a>
-      {query['rebuild'] === undefined && (
+      {(query.rebuild === undefined || isRefused(query)) && (
         <button type="button" onClick={() => void rebuild()}>
           Rebuild
         </button>

@@ -1,9 +1,13 @@
 import { call, type QueryStatus } from '../api/client'
 import { isObject, type JsonObject } from '../api/json'
+import { offersLoss } from '../consent'
+
+/** Whether the last replacement of a query has been given up, because it would have lost rows. */
+export const isRefused = (query: QueryStatus): boolean => offersLoss(query.rebuild?.error ?? '')
 
 /** The spec of the newest definition, which during a rebuild is not the one that runs. */
 export function newestSpec(query: QueryStatus): JsonObject {
-  const { spec } = query.rebuild ?? query
+  const { spec } = isRefused(query) ? query : (query.rebuild ?? query)
   return isObject(spec) ? spec : {}
 }
 

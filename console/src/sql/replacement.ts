@@ -1,6 +1,5 @@
 import { call, Refusal } from '../api/client'
-import { textMember } from '../api/logs'
-import { sentence } from '../ui/format'
+import { askingBeforeLoss } from '../consent'
 import { ask } from '../ui/parts'
 import { loadDefinition } from './definition'
 import { isOneStatement } from './language'
@@ -62,17 +61,5 @@ export async function replaceView(name: string, statement: string, known: string
       throw error
     }
   }
-  try {
-    return await run({})
-  } catch (error) {
-    // A rebuild that has failed has the same SQLSTATE, but allowing a loss does not help it.
-    if (!hasState(error, '55000') || !textMember(error.detail, 'hint').includes('allow_loss')) throw error
-    const fromNow = `${sentence(error.message)} It can keep its rows instead, and apply the change to new records.`
-    const canKeep = textMember(error.detail, 'hint').includes('from_now')
-    if (canKeep && (await ask(`Change ${name} from now on?`, fromNow, 'Apply from now on', false))) {
-      return await run({ from_now: '1' })
-    }
-    const agreed = await ask(`Change ${name} and lose rows?`, sentence(error.message), 'Rebuild anyway')
-    return agreed ? await run({ allow_loss: '1' }) : undefined
-  }
+  return askingBeforeLoss('Save', name, { run: (allow_loss) => run({ allow_loss }), fromNow: () => run({ from_now: '1' }) })
 }
