@@ -108,11 +108,11 @@ func (p *dbtProject) wantRows(t *testing.T, sql, want string) {
 	}
 }
 
-// computation has the parts of a query's status that change if it is rebuilt, or dropped and created.
+// computation has the parts of a query's status that change if it is computed again, or dropped and created.
 type computation struct {
-	CreatedMs   int64 `json:"created_ms"`
-	ResultsFrom int64 `json:"results_from"`
-	Rebuilding  bool  `json:"-"`
+	CreatedMs  int64  `json:"created_ms"`
+	Version    string `json:"version"`
+	Rebuilding bool   `json:"-"`
 }
 
 // computations returns those of all queries by their names.
