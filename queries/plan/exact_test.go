@@ -30,7 +30,7 @@ func editOf(t *testing.T, members string, texts ...string) statecompat.Changes {
 	next, problems := names.CompileEdit(t.Context(), []byte(text), old, 1)
 	if next == nil {
 		t.Errorf("%s: %s", edited, problems)
-		return nil
+		return statecompat.Changes{{}}
 	}
 	return Compare(old, next, false)
 }
@@ -133,6 +133,18 @@ func TestExactEdits(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s\nwith %s for %s is %s, want %s: %+v", c.members, c.next, c.old, got, c.want, changes)
+		}
+	}
+}
+
+func TestRemovalOfAnAggregateAfterDeadLetters(t *testing.T) {
+	t.Parallel()
+	const running = `"source":{"topic":"orders"},"emit":"changes","max_disk_bytes":"1GiB",` +
+		`"aggregate":{"n":"count()","s":"sum(a)"}`
+	for next, want := range map[string]bool{``: false, `,"total":"sum(a)"`: true} {
+		changes := editOf(t, running, `,"s":"sum(a)"`, next)
+		if changes.NoteDeadLetters(); changes.IsExact(false) != want {
+			t.Errorf("with %q, the edit is exact: %t", next, !want)
 		}
 	}
 }

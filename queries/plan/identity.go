@@ -173,12 +173,56 @@ func (t *tracer) filterID(s *stage) string {
 	return combine("", inputs...).id
 }
 
-// filters returns the origins of the conditions of the plain filters among steps.
+// filters returns the origins of the conditions of the filters among steps.
 func filters(steps []step, rows scope) (list []origin) {
 	for _, of := range steps {
-		if f, is := of.(*filter); is {
-			list = append(list, rows.of(f.condition))
+		if f, is := of.(interface{ test() *expr.Expr }); is {
+			list = append(list, rows.of(f.test()))
 		}
+	}
+	return list
+}
+
+// admitted returns the origins of all conditions that the rows of a source have passed, also in earlier stages.
+func (t *tracer) admitted(from *sourceStep) (list []origin) {
+	if writer, last := t.writerOf(from); writer != nil {
+		list = writer.passedBy(last)
+	}
+	return slices.Concat(list, ofEach(from.inputs, t.passedBy), filters(from.steps, t.source(from)))
+}
+
+// conditions is like admitted for the rows of a stage after some of its steps, none of which follows its groups.
+func (t *tracer) conditions(s *stage, steps []step) []origin {
+	return slices.Concat(ofEach(s.sources, t.admitted), filters(steps, t.ungrouped(s)))
+}
+
+// passedBy is like admitted for the output of a stage.
+func (t *tracer) passedBy(s *stage) []origin {
+	if list, known := t.passes[s]; known {
+		return list
+	}
+	list := t.conditions(s, s.steps)
+	if s.groups != nil && s.groups.having != nil {
+		list = append(list, t.selected(s).of(s.groups.having))
+	}
+	if s.pattern != nil {
+		list = append(list, combine(s.pattern.nodes(s)[0].Text, t.ungrouped(s).columns(s.pattern.inputs)...))
+	}
+	if s.ranked != nil {
+		list = append(list, origin{id: t.rankingID(s)})
+	}
+	t.passes[s] = list
+	return list
+}
+
+// ofEach returns the conditions of some inputs. Those of a single input stay apart, so that it makes no difference in
+// which stage a filter is.
+func ofEach[T any](inputs []T, conditions func(T) []origin) (list []origin) {
+	if len(inputs) == 1 {
+		return conditions(inputs[0])
+	}
+	for _, in := range inputs {
+		list = append(list, origin{id: combine("", conditions(in)...).id})
 	}
 	return list
 }

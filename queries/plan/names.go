@@ -51,6 +51,8 @@ type Names struct {
 	StatefulNodes []statecompat.StatefulNode
 	// Places is what Plan.Places returned for the last edit of the query.
 	Places Places
+	// WriterPlans has the queries that an edited query reads. Only CompileEdit uses it.
+	WriterPlans Writers
 	// SchemasOf limits the schemas of all formats: see codecs.FormatSpec.
 	SchemasOf []string
 	// Rewrites counts the edits after which the open groups had to be written again, whatever their rows were.

@@ -73,7 +73,7 @@ func (n Names) CompileEdit(ctx context.Context, text []byte, old *Plan, nowMs in
 			return nil, problems
 		}
 	}
-	next.obstacle = obstacle
+	next.obstacle = cmp.Or(obstacle, next.MixesSpecs(old, n.WriterPlans, n.WriterPlans))
 	return next, problems
 }
 
@@ -95,11 +95,10 @@ func (p *Plan) placesAfter(old *Plan, nowMs int64) (_ Places, obstacle string) {
 	all := Places{}
 	e := edit{old: old.tracer(), next: newTracer(all), nowMs: nowMs}
 	for _, s := range p.stages {
-		at := slices.IndexFunc(old.stages, func(o *stage) bool { return o.placesName() == s.placesName() })
-		if at < 0 {
+		before := old.counterpart(s)
+		if before == nil {
 			continue
 		}
-		before := old.stages[at]
 		own := new(old.Places().of(before))
 		switch {
 		case len(s.sources) != len(before.sources):
@@ -109,11 +108,8 @@ func (p *Plan) placesAfter(old *Plan, nowMs int64) (_ Places, obstacle string) {
 			own.Join = e.joinOfStreams(s, before)
 		}
 		all[s.placesName()] = own
-		if s.hasEditableGroups() && before.hasEditableGroups() && editsGroups(old.specOf(before), p.specOf(s)) {
-			e.groups(own, s, before)
-		}
-		if s.hasEditableGroups() { // also if only an earlier stage has been edited
-			e.obstacle = cmp.Or(e.obstacle, e.next.grouping(s).PartialWindows())
+		if s.hasEditableGroups() && before.hasEditableGroups() {
+			e.groups(own, s, before, editsGroups(old.specOf(before), p.specOf(s)))
 		}
 		own.SinceMs = e.next.sinceMs(s)
 		if own.IsZero() {
@@ -143,9 +139,14 @@ func editsGroups(old, next *Query) bool {
 	})
 }
 
-// groups sets the places of the groups in p, the places of s, after an edit of old.
-func (e *edit) groups(p *statecompat.Places, s, old *stage) {
-	places, obstacle := e.next.grouping(s).PlacesAfter(e.old.grouping(old), e.nowMs)
+// groups sets the places of the groups in p, the places of s, after an edit of old. isEdited is the result of
+// editsGroups.
+func (e *edit) groups(p *statecompat.Places, s, old *stage, isEdited bool) {
+	before, after := e.old.grouping(old), e.next.grouping(s)
+	if !isEdited && after.HasInputsOf(before) {
+		return
+	}
+	places, obstacle := after.PlacesAfter(before, e.nowMs)
 	e.obstacle = cmp.Or(e.obstacle, obstacle)
 	if places != nil {
 		p.Groups = places.Groups
@@ -200,14 +201,18 @@ func (t *tracer) grouping(s *stage) *statecompat.Grouping {
 	for _, k := range g.keys {
 		d.Keys = append(d.Keys, t.ungrouped(s).all(k.value, k.written).id)
 	}
+	conditions := combine("", t.conditions(s, s.steps)...).id
 	for i := range g.aggregates {
 		a := &g.aggregates[i]
 		arguments := t.arguments(s, a)
+		if !d.Running && !g.Calls[i].Implied { // a window counts the rows of one spec, or is null
+			arguments.id += conditions
+		}
 		d.Calls = append(d.Calls, statecompat.Call{
 			Place: a.Spec().Place(0), Name: a.Name, Function: a.Fn, Arguments: arguments.id,
 			Widened: isWidenedSum(a), Whole: g.Calls[i].Whole, Implied: g.Calls[i].Implied,
 		})
-		d.Inputs = append(d.Inputs, statecompat.Input{Marks: arguments.marks, Partial: arguments.partial})
+		d.Marks = append(d.Marks, arguments.marks)
 	}
 	return d
 }

@@ -34,6 +34,8 @@ func filterSteps(n *relation.Node, rows *columns, source int) []step {
 // filter is the step of a relation.Filter.
 type filter struct{ condition *expr.Expr }
 
+func (f *filter) test() *expr.Expr { return f.condition }
+
 func (f *filter) build(b *builder) error {
 	b.add("filter", f.condition.String(), operators.NewFilter(b.layout.expr(f.condition).Filter()))
 	return nil

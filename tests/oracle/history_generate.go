@@ -111,6 +111,7 @@ func (g *generator) edited(specs []*Query) *editor {
 		}
 	}
 	e.q.setZone()
+	e.restartWindows()
 	return e
 }
 
@@ -130,6 +131,9 @@ func (e *editor) applySome(count int, changesIdentity bool) {
 // that the new spec needs.
 func (e *editor) mustKeepState() bool {
 	q := e.q
+	if e.mayMixSpecs() {
+		return false
+	}
 	storesRows := q.Join != nil || q.waits()
 	leavesKeys := q.hasSinkKey() && q.Sink != e.old.Sink // it may still have to delete some
 	return e.keepsIdentity && !storesRows && !leavesKeys

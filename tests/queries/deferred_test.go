@@ -72,7 +72,8 @@ func TestEditAfterACrashInABacklog(t *testing.T) {
 		}
 		m = restart()
 		defer m.stop()
-		m.wantResults(windowRow(0, 10), windowRow(10, 10), windowRow(20, 10), windowRow(30, 8), windowRow(40, 5))
+		m.wantResults(windowRow(0, 10), windowRow(10, 10), windowRow(20, 10),
+			`{"k":"a","n":null,"window_start":30,"window_end":40}`, windowRow(40, 5))
 		if s := m.status("q"); strings.Contains(fmt.Sprint(s.Warnings), engine.RecomputedWarning) ||
 			s.Rows.In != 60 || s.Rows.Filtered != 12 {
 			t.Errorf("rows %+v, warnings %q", s.Rows, s.Warnings)

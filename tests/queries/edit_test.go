@@ -23,8 +23,8 @@ func (m *managed) edit(spec string) (existing bool, err error) {
 	return existing, err
 }
 
-// TestSemantics13EditKeepsState: the new spec processes the rows after the last epoch, and adds them to the open
-// windows, also after restarts. The operators are numbered differently in the two plans.
+// TestSemantics13EditKeepsState: the new spec processes the rows after the last epoch, also after restarts. A window
+// with rows of two filters is null. The operators are numbered differently in the two plans.
 func TestSemantics13EditKeepsState(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestSemantics13EditKeepsState(t *testing.T) {
 		m.stop()
 		m = startManager(t, b, "two")
 		querytest.Append(t, b, 0, `{"t":22,"k":"a","v":1}`)
-		second := `{"k":"a","rows":3}`
+		second := `{"k":"a","rows":null}`
 		m.wantResults(firstRow, second)
 		if s := m.status("q"); s.State != stateRunning || s.Rows.In != 7 || s.Rows.Filtered != 1 || !strings.Contains(string(s.Spec), "v != 9") {
 			t.Errorf("status %+v", s)
@@ -55,7 +55,7 @@ func TestSemantics13EditKeepsState(t *testing.T) {
 		m.stop()
 		m = startManager(t, b, "three")
 		querytest.Append(t, b, 0, `{"t":23,"k":"a","v":9}`, `{"t":32,"k":"a"}`)
-		m.wantResults(firstRow, second, `{"k":"a","n":2,"window_start":20,"window_end":30}`)
+		m.wantResults(firstRow, second, `{"k":"a","n":null,"window_start":20,"window_end":30}`)
 		plan, err := m.Status.Plan(t.Context(), "q", "text")
 		if err != nil {
 			t.Fatal(err)

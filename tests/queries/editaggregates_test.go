@@ -297,7 +297,7 @@ func TestLimitsOfPlaces(t *testing.T) {
 		sums := func(from, n int) string {
 			list := `"s":"sum(v)"`
 			for i := from; i < from+n; i++ {
-				list += fmt.Sprintf(`,"x%d":"sum(v + %d)"`, i-from, i)
+				list += fmt.Sprintf(`,"x%d":"sum(v + %[1]d)"`, i)
 			}
 			return totalsOf(list)
 		}
@@ -309,7 +309,7 @@ func TestLimitsOfPlaces(t *testing.T) {
 		settle()
 		m.wantRebuild(sums(127, 1), "/aggregate")
 		m.mustEdit(strings.Replace(sums(126, 1), `"s":"sum(v)",`, "", 1))
-		m.wantTable("q", `{"k":"a","x0":127}`, `{"k":"b","x0":null}`)
+		m.wantTable("q", `{"k":"a","x126":127}`, `{"k":"b","x126":null}`)
 		m.must(m.restartAnyway)
 		for i := range 5 {
 			m.mustEdit(strings.Replace(sums(1000+51*i, 51), `"s":"sum(v)",`, "", 1))

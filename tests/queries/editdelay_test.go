@@ -159,34 +159,27 @@ func TestEditsDuringAnUpgrade(t *testing.T) {
 		defer m.stop()
 		m.create(liveSpec)
 		m.wantRebuild(strings.Replace(liveSpec, `"tumbling":10`, `"tumbling":10,"allowed_lateness":5`, 1), "/window")
-		m.mustEdit(strings.Replace(liveSpec, `"event_time":"t"`, `"event_time":"t","idle_timeout":"1s","filter":"k != 'b'"`, 1))
+		m.mustEdit(strings.Replace(liveSpec, `"event_time":"t"`, `"event_time":"t","idle_timeout":"1s"`, 1))
 	})
 }
 
+// TestEditOfASourceFilter: a window that has rows of the old filter is null, and a later one has those of the new one.
 func TestEditOfASourceFilter(t *testing.T) {
 	t.Parallel()
-	const side = `{"topic":"in","event_time":"t"}`
-	filtered := func(spec string) string {
-		return strings.Replace(spec, `"event_time":"t"`, `"event_time":"t","filter":"v != 9"`, 1)
-	}
-	for name, c := range map[string]struct {
-		spec string
-		want []string
-	}{
-		"window": {liveSpec, []string{countOf(0, 2)}},
-		"stage": {named("q", `"with":{"s":{"source":`+side+`,"select":{"k":"k"}}},"source":{"query":"s"},"group_by":["k"],`+
-			`"window":{"tumbling":10},"aggregate":{"n":"count()"}`), []string{countOf(0, 2)}},
-		"join": {named("q", `"join":{"on":[["k","k"]],"window":{"tumbling":10},"left":`+side+`,"right":`+side+`},`+
-			`"filter":"right.t == 1","select":{"v":"left.w"}`), []string{`{"v":1}`, `{"v":3}`}},
+	for name, spec := range map[string]string{
+		"window": liveSpec,
+		"stage": named("q", `"with":{"s":{`+timedIn+`,"select":{"k":"k"}}},"source":{"query":"s"},"group_by":["k"],`+
+			`"window":{"tumbling":10},"aggregate":{"n":"count()"}`),
 	} {
 		inVirtualTime(t, name, func(t *testing.T) {
-			b := querytest.Bus(t, []string{`{"t":1,"k":"a","v":9,"w":1}`})
+			b := querytest.Bus(t, []string{`{"t":1,"k":"a","v":9}`})
 			m := startManager(t, b, "one")
 			defer m.stop()
-			m.create(c.spec)
-			m.mustEdit(filtered(c.spec))
-			querytest.Append(t, b, 0, `{"t":2,"k":"a","v":9,"w":2}`, `{"t":3,"k":"a","v":1,"w":3}`, `{"t":10,"k":"a","v":1}`)
-			m.wantResults(c.want...)
+			m.create(spec)
+			m.mustEdit(strings.Replace(spec, `"event_time":"t"`, `"event_time":"t","filter":"v != 9"`, 1))
+			querytest.Append(t, b, 0, `{"t":3,"k":"a","v":1}`, `{"t":10,"k":"a","v":1}`, `{"t":11,"k":"a","v":9}`,
+				`{"t":20,"k":"a","v":1}`)
+			m.wantResults(`{"k":"a","n":null,"window_start":0,"window_end":10}`, countOf(10, 1))
 		})
 	}
 }

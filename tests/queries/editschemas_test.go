@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"leat/codecs"
+	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/manage/change"
 	"leat/queries/querytest"
@@ -90,8 +91,8 @@ func TestEditAfterARename(t *testing.T) {
 		},
 	}
 	for language, members := range map[string]string{
-		"JSON": wholeRows + `,"filter":"%s != 'bob'","group_by":[{"k":"%[1]s"}],"aggregate":{"n":"count()","m":"max(%s)"}`,
-		"SQL":  `"sql":"SELECT %s AS k, count(*) AS n, max(%s) AS m FROM \"in\" WHERE %[1]s <> 'bob' GROUP BY 1"`,
+		"JSON": wholeRows + `,"filter":"%s != 'bob'","group_by":[{"k":"%[1]s"}],"aggregate":{"n":"count()","%s":"max(%[2]s)"}`,
+		"SQL":  `"sql":"SELECT %s AS k, count(*) AS n, max(%s) AS %[2]s FROM \"in\" WHERE %[1]s <> 'bob' GROUP BY 1"`,
 	} {
 		for format, versions := range orderVersions {
 			for way, edit := range ways {
@@ -116,7 +117,7 @@ func TestEditAfterARename(t *testing.T) {
 						t.Fatal(err)
 					}
 					s.send(secondOrder)
-					querytest.WantRows(t, "the view", s.tableOf("q"), `{"k":"ann","n":3,"m":"SPRING"}`)
+					querytest.WantRows(t, "the view", s.tableOf("q"), `{"k":"ann","n":3,"coupon":"SPRING"}`)
 				})
 			}
 		}
@@ -352,48 +353,36 @@ func TestStepsReadANewSymbol(t *testing.T) {
 	}
 }
 
-// TestNewSymbolOfAStoredKey: the stored default may stand for the symbol, so the edit warns instead of learning it.
+// TestNewSymbolOfAStoredKey: the stored default may stand for the symbol, so an edit that names it is refused.
 func TestNewSymbolOfAStoredKey(t *testing.T) {
 	t.Parallel()
 	const filtered, count = wholeRows + `,"filter":"k != '%s'"`, `,"aggregate":{"n":"count()"}` + keepsGroups
-	const failed, kept = `{"k":"FAILED","n":1}`, `{"k":"UNKNOWN","n":2}`
+	const failed = `{"k":"FAILED","n":1}`
 	for name, c := range map[string]struct {
-		members          string
-		edited, replaced []string
+		members, replaced string
 	}{
-		"group": {filtered + `,"group_by":["k"]` + count, []string{failed, kept}, []string{failed}},
-		"SQL": {`"sql":"SELECT k, count(*) AS n FROM \"in\" WHERE k <> '%s' GROUP BY k"`,
-			[]string{failed, kept}, []string{failed}},
+		"group": {filtered + `,"group_by":["k"]` + count, failed},
+		"SQL":   {`"sql":"SELECT k, count(*) AS n FROM \"in\" WHERE k <> '%s' GROUP BY k"`, failed},
 		"stages": {`"with":{"a":{` + filtered + `,"select":{"x":"k"}}},"source":{"query":"a"},` +
-			`"group_by":[{"k":"x"}]` + count, []string{failed, kept}, []string{failed}},
-		"count_distinct": {filtered + `,"aggregate":{"n":"count_distinct(k)"}` + keepsGroups,
-			[]string{`{"n":2}`}, []string{`{"n":1}`}},
-		"distinct": {members: filtered + `,"distinct":{"by":["k"],"within":"1h"}`},
-		"join":     {members: fmt.Sprintf(enumJoin, "k", "%s")},
-		"pattern":  {members: fmt.Sprintf(enumPattern, "k", "%s")},
+			`"group_by":[{"k":"x"}]` + count, failed},
+		"count_distinct": {filtered + `,"aggregate":{"n":"count_distinct(k)"}` + keepsGroups, `{"n":1}`},
+		"distinct":       {members: filtered + `,"distinct":{"by":["k"],"within":"1h"}`},
+		"join":           {members: fmt.Sprintf(enumJoin, "k", "%s")},
+		"pattern":        {members: fmt.Sprintf(enumPattern, "k", "%s")},
 	} {
 		inVirtualTime(t, name, func(t *testing.T) {
 			s := newEnumScene(t, `%s`, fmt.Sprintf(c.members, "NONE"), `{"id":1,"k":"FAILED"}`)
 			s.send(`{"id":1,"k":"FRAUD"}`)
-			next := fmt.Sprintf(c.members, "FRAUD")
-			if got := s.editFromNow(next); !strings.Contains(got, `still reads "FRAUD" as the default`) {
-				t.Errorf("the warnings are %q", got)
+			next := named("q", fmt.Sprintf(c.members, "FRAUD"))
+			if _, err := s.edit(next); fault.CodeOf(err) != codeIncompatible || !strings.Contains(err.Error(), `"FRAUD"`) {
+				t.Errorf("the edit returns %v", err)
 			}
-			if c.edited == nil {
+			if c.replaced == "" {
 				return
 			}
+			s.replace(t.Context(), next)
 			s.send(`{"id":1,"k":"FRAUD"}`)
-			s.wantTable("q", c.edited...)
-			if name == "SQL" {
-				changed := []byte(named("q", strings.Replace(next, "k <> 'FRAUD'", "NOT k = 'FRAUD'", 1)))
-				if _, err := s.Changes.Redefine(t.Context(), change.Redefinition{Name: "q", Spec: changed}); err != nil {
-					t.Fatal(err)
-				}
-				s.send()
-			} else {
-				s.replace(t.Context(), named("q", next))
-			}
-			s.wantTable("q", c.replaced...)
+			s.wantTable("q", c.replaced)
 		})
 	}
 }

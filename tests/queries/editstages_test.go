@@ -16,22 +16,20 @@ const stagedSpec = `{"name":"q","with":{"counts":{"source":{"topic":"in","event_
 	"source":{"query":"counts"},"window":{"tumbling":"20ms"},"aggregate":{"total":"sum(n)"},"select":{"total":"total"}}`
 
 // TestEditKeepsStateOfStages: the open windows of both stages have rows from before the edit, which adds an operator to
-// each.
+// each. A filter before the windows would make them partial.
 func TestEditKeepsStateOfStages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"b"}`, `{"t":12,"k":"a"}`, `{"t":13,"k":"b"}`})
 		m := startManager(t, b, "one")
 		m.create(stagedSpec)
-		edited := strings.NewReplacer(`"group_by"`, `"filter":"v != 9","group_by"`,
-			`"select":{"total"`, `"filter":"k == 'a'","select":{"rows"`).Replace(stagedSpec)
-		if _, err := m.edit(edited); err != nil {
-			t.Fatal(err)
-		}
+		m.wantRebuild(strings.Replace(stagedSpec, `"group_by"`, `"filter":"v != 9","group_by"`, 1), "/with/counts/filter")
+		m.mustEdit(strings.NewReplacer(`"count()"}`, `"count()"},"select":{"n":"n","twice":"n * 2"}`,
+			`"select":{"total"`, `"having":"total > 1","select":{"rows"`).Replace(stagedSpec))
 		m.stop()
 		m = startManager(t, b, "two")
 		querytest.Append(t, b, 0, `{"t":14,"k":"a","v":9}`, `{"t":15,"k":"a","v":1}`, `{"t":20,"k":"a","v":1}`)
-		m.wantResults(`{"rows":4}`) // a and b before the edit, and a twice in the second window
+		m.wantResults(`{"rows":6}`)
 		m.stop()
 	})
 }

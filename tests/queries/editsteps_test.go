@@ -56,9 +56,9 @@ func TestEditsOfAggregatesBeforeOtherSteps(t *testing.T) {
 			before:  earlySales(), view: []string{`{"k":"b","total":25}`},
 		},
 		"limit by a new aggregate": {
-			members: totalsByKey + `,"aggregate":{"s":"«sum(v)|count()»"},"top":{"by":"-s","n":1}`,
-			sql:     `SELECT k, «sum(v)|count(*)» AS s FROM "in" GROUP BY k ORDER BY s DESC LIMIT 1`,
-			before:  earlySales(), after: laterSales(`{"t":6,"k":"c"}`), view: []string{`{"k":"c","s":2}`},
+			members: totalsByKey + `,"aggregate":{«"s":"sum(v)"|"n":"count()"»},"top":{"by":"-«s|n»","n":1}`,
+			sql:     `SELECT k, «sum(v) AS s|count(*) AS n» FROM "in" GROUP BY k ORDER BY 2 DESC LIMIT 1`,
+			before:  earlySales(), after: laterSales(`{"t":6,"k":"c"}`), view: []string{`{"k":"c","n":2}`},
 		},
 		"limit with a key that was not selected": {
 			sql:    `SELECT «|k, »sum(v) AS s FROM "in" GROUP BY k ORDER BY s DESC LIMIT 1`,
@@ -82,7 +82,7 @@ func TestEditsOfAggregatesBeforeOtherSteps(t *testing.T) {
 		"top of sessions by a new aggregate": {
 			members: timedIn + `,"group_by":["k"],"window":{"session":100},"emit":"changes","top":{"by":"-s","n":1},` +
 				`"aggregate":{"s":"«sum(v)|count()»"},"select":{"k":"k","s":"s"}`,
-			before: earlySales(), replaces: [2]string{"changes how the stored rows are ranked"},
+			before: earlySales(), replaces: [2]string{"tests a value that is null"},
 			view: []string{`{"k":"b","s":2}`},
 		},
 		"stage with changes": {
@@ -141,9 +141,10 @@ func TestEditsOfJoins(t *testing.T) {
 			results: []string{`{"a":10,"b":10}`, `{"a":20,"b":null}`, `{"a":3,"b":3}`},
 		},
 		"fields with the same name": {
-			sql:    `SELECT l.k, sum(«l.v - r.v|r.v - l.v») AS d, sum(«l|r».v) AS s, sum(«r|l».v) AS x` + fromLR + ` GROUP BY l.k`,
+			sql: `SELECT l.k, sum(«l.v - r.v) AS d|r.v - l.v) AS e», sum(«l|r».v) AS s, sum(«r|l».v) AS x` + fromLR +
+				` GROUP BY l.k`,
 			before: append(waitingRows(), partners()[0], `{"t":4}`), after: []string{`{"t":5,"r":1,"v":11}`, endOfTime},
-			view: []string{`{"k":"a","d":1,"s":111,"x":20}`},
+			view: []string{`{"k":"a","e":1,"s":111,"x":20}`},
 		},
 		"running groups over a new field": {
 			members: joinLR + `,"group_by":[{"k":"left.k"}],"emit":"changes","aggregate":{«|"w":"max(right.w)",»"n":"count()"}`,

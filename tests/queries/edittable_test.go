@@ -183,10 +183,16 @@ func TestKindsOfEdits(t *testing.T) {
 			view: []string{`{"key":"a","ws":5,"s":40}`, `{"key":"b","ws":5,"s":25}`, `{"key":"c","ws":5,"s":1}`},
 		},
 		"added and altered aggregates of running groups": {
-			members: totalsByKey + `,"aggregate":{"s":"sum(v)",«"x":"min(w)"|"x":"max(w)","n":"count()"»}`,
-			sql:     `SELECT k, sum(v) AS s, «min(w) AS x|max(w) AS x, count(*) AS n» FROM "in" GROUP BY k`,
+			members: totalsByKey + `,"aggregate":{"s":"sum(v)",«"x":"min(w)"|"y":"max(w)","n":"count()"»}`,
+			sql:     `SELECT k, sum(v) AS s, «min(w) AS x|max(w) AS y, count(*) AS n» FROM "in" GROUP BY k`,
 			before:  earlySales(), after: laterSales(),
-			view: []string{`{"k":"a","s":40,"x":4,"n":1}`, `{"k":"b","s":25,"x":null,"n":0}`, `{"k":"c","s":1,"x":5,"n":1}`},
+			view: []string{`{"k":"a","s":40,"y":4,"n":1}`, `{"k":"b","s":25,"y":null,"n":0}`, `{"k":"c","s":1,"y":5,"n":1}`},
+		},
+		"filter before a window": {
+			members: windowsByKey + `,"filter":"v > «0|5»","aggregate":{"s":"sum(v)"},"select":{"k":"k","s":"s"}`,
+			sql:     `SELECT k, sum(v) AS s FROM tumble("in", t, '10ms') WHERE v > «0|5» GROUP BY k, window_start`,
+			before:  earlySales(), after: laterSales(`{"t":6,"k":"d","v":6}`, `{"t":1000,"v":9}`),
+			results: []string{`{"k":"a","s":null}`, `{"k":"b","s":null}`, `{"k":"d","s":6}`},
 		},
 		"added aggregate of a window": {
 			members: windowsByKey + `,"aggregate":{"s":"sum(v)"«|,"n":"count()"»},"select":{"s":"s"«|,"n":"n"»}`,

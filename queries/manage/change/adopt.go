@@ -52,7 +52,7 @@ func (rb *rebuilder) adoptTables(
 		} else {
 			e.Version = next
 		}
-		if err := rb.readerGuard.editReaders(ctx, t, q.WithVersion(next, v.Role)); err != nil {
+		if _, err := rb.readerGuard.editReaders(ctx, t, q.WithVersion(next, v.Role)); err != nil {
 			return true, err
 		}
 		return false, catalogue.Put(t, e)

@@ -41,7 +41,7 @@ func (r *request) prepareEdit(ctx context.Context, t *bus.Txn, _ *catalogue.IDs,
 		err := r.edit(ctx, q, &e, r.text)
 		r.changes = e.changes
 		if err == nil {
-			err = r.readerGuard.editReaders(ctx, t, catalogue.Parse(e.Entry, r.kinds))
+			_, err = r.readerGuard.editReaders(ctx, t, catalogue.Parse(e.Entry, r.kinds))
 		}
 		if err == nil && !r.dryRun {
 			err = e.pinSinkSchema(ctx, q)
@@ -55,8 +55,7 @@ func (r *request) prepareEdit(ctx context.Context, t *bus.Txn, _ *catalogue.IDs,
 		r.notes = spec.Warnings{"this edit has cancelled the rebuild of the query"}
 	}
 	edited := catalogue.Parse(e.Entry, r.kinds)
-	r.notes = slices.Concat(r.notes, oldRowsWarning(q, edited), retypedRowsWarning(q, edited), r.changes.Warnings(),
-		e.warnings)
+	r.notes = slices.Concat(r.notes, oldRowsWarning(q, edited), retypedRowsWarning(q, edited), e.warnings)
 	r.pending = r.newPendingEdit(q, edited)
 	return false, catalogue.Put(t, e.Entry)
 }
@@ -111,6 +110,13 @@ type editedEntry struct {
 	withNewSchema *plan.Plan
 	changes       statecompat.Changes // nil until the plans have been compared
 	warnings      spec.Warnings
+
+	narrowsReaders bool // the result of readerGuard.editReaders
+}
+
+// isExact is like statecompat.Changes.IsExact, and knows whether the readers get all new fields.
+func (e *editedEntry) isExact(hasReaders bool) bool {
+	return e.changes.IsExact(hasReaders) && (!e.narrowsReaders || !e.changes.Reshapes())
 }
 
 // edit updates e, the catalogue entry of q, with the new spec in text. It returns an error if q cannot keep its state.
@@ -133,6 +139,10 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 	if slices.Contains(spec.ChangedMembers(q.Spec, text), "sink") {
 		names.Pins = q.SourceFormats() // the other pins may be those of another sink
 	}
+	names.WriterPlans = plan.Writers{}
+	if err := addWriters(ctx, s.catalogue, names.WriterPlans, q.Reads); err != nil {
+		return err
+	}
 	compile := func(names plan.Names) (*plan.Plan, error) {
 		p, problems := names.WithLaterPins(e.LaterFormats).CompileEdit(ctx, text, old, s.clock.Now().UnixMilli())
 		if len(problems) > 0 {
@@ -148,13 +158,16 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 	// that it does, because the job may buffer more changes before it stops.
 	mayHoldChanges := saved.HoldsChanges() || old.ChangesEveryMs > 0
 	compare := func(p *plan.Plan) statecompat.Changes { return plan.Compare(old, p, mayHoldChanges) }
-	if next, err = s.withNamedSymbols(ctx, q, e, names, next, compile, compare); err != nil {
+	if next, err = s.withNamedSymbols(ctx, q, e, names, old, next, compile, compare); err != nil {
 		return err
 	}
 	if err := s.compiler.requireLiveFrom(ctx, next.HasLiveFrom()); err != nil {
 		return err
 	}
 	changes := compare(next)
+	if saved.Rows.DeadLettered > 0 {
+		changes.NoteDeadLetters()
+	}
 	e.changes = changes
 	if err := s.checkChanges(ctx, q, changes); err != nil {
 		return err

@@ -23,7 +23,7 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte) (e catalogue.Entr
 		return e, false, err
 	}
 	isRead, err := c.isRead(q)
-	if err != nil || !c.change.FromNow && !edited.changes.IsExact(isRead) {
+	if err != nil || !c.change.FromNow && !edited.isExact(isRead) {
 		c.rootEditable = true
 		return e, false, err
 	}
@@ -36,7 +36,7 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte) (e catalogue.Entr
 	c.rootChanges, c.pendingEdit = edited.changes, c.newPendingEdit(q, next)
 	c.txn.Puts = append(c.txn.Puts, readers.Puts...)
 	c.result.Warnings = slices.Concat(c.result.Warnings, oldRowsWarning(q, next), retypedRowsWarning(q, next),
-		edited.changes.Warnings(), edited.warnings)
+		edited.warnings)
 	return edited.Entry, true, nil
 }
 
@@ -58,7 +58,7 @@ func (c *cascade) planEdit(
 		return e, false, nil
 	}
 	if err = c.edit(c.ctx, q, &e, text); err == nil {
-		err = c.readerGuard.editReaders(c.ctx, t, q.WithEntry(e.Entry))
+		e.narrowsReaders, err = c.readerGuard.editReaders(c.ctx, t, q.WithEntry(e.Entry))
 	}
 	if err == nil {
 		compatible, err = c.editSuitsDependents(q, q.WithEntry(e.Entry))

@@ -1,13 +1,13 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"leat/internal/fault"
-	"leat/internal/howto"
 	"leat/internal/usertext"
 	"leat/queries/output"
 	"leat/queries/plan"
@@ -93,9 +93,9 @@ func (e *editedEntry) compileWithNeededFields(
 
 // withNamedSymbols returns next, the plan of the edited spec of q, or a plan that also reads the enum symbols which the
 // spec names and only the newest versions have. It then adds these versions to e.LaterFormats. If the state cannot
-// continue with them, the edit gets a warning: it is no error to name an unknown symbol.
+// continue with them, the edit is refused. It only gets a warning if old, the plan of q, names these symbols too.
 func (s *Service) withNamedSymbols(
-	ctx context.Context, q *catalogue.Query, e *editedEntry, names plan.Names, next *plan.Plan,
+	ctx context.Context, q *catalogue.Query, e *editedEntry, names plan.Names, old, next *plan.Plan,
 	compile func(plan.Names) (*plan.Plan, error), compare func(*plan.Plan) statecompat.Changes,
 ) (*plan.Plan, error) {
 	if len(next.Strings()) == 0 {
@@ -121,17 +121,19 @@ func (s *Service) withNamedSymbols(
 		e.LaterFormats = newest
 		return extended, nil
 	}
-	why, remedy := "needs a cluster in which all nodes are upgraded", s.recomputation(ctx).For(q.Name)
-	if changes.Obstacles() != nil {
-		why = changes.Reason()
-	} else if fault.KindOf(err) != fault.Conflict {
+	if fault.KindOf(err) != fault.Conflict {
 		return nil, err
 	}
-	if subject := next.Subject(); subject.IsSQL {
-		remedy = fmt.Sprintf("%s with a changed statement and without %s", subject.Recompute(), howto.FromNow)
+	why := cmp.Or(changes.Reason(), "needs a cluster in which all nodes are upgraded")
+	text := fmt.Sprintf("the query still reads %s as the default of the enum, because reading the newest schema %s: %s "+
+		"computes it again with that schema", spec.QuotedList(symbols), why, s.recomputation(ctx).For(q.Name))
+	named := old.Strings()
+	if slices.ContainsFunc(symbols, func(symbol string) bool { return !slices.Contains(named, symbol) }) {
+		e.changes = changes
+		return nil, fault.New(fault.Conflict, codeIncompatible, "the new spec names a symbol that the state does not "+
+			"know: %s", text).With("differences", fault.As(err).Detail["differences"])
 	}
-	e.warnings = spec.Warnings{fmt.Sprintf("the query still reads %s as the default of the enum, because reading the "+
-		"newest schema %s: %s computes it again with that schema", spec.QuotedList(symbols), why, remedy)}
+	e.warnings = spec.Warnings{text}
 	return next, nil
 }
 

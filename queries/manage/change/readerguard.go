@@ -186,8 +186,12 @@ func (g *readerGuard) checkReadersFit(ctx context.Context, newVersion *catalogue
 
 // editReaders updates the queries downstream of an edited query, in transaction t. It replaces each query's stored
 // description of its upstream results (a spec.Writer). It returns an error if a downstream query cannot keep its state.
-func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue.Query) error {
+// narrows means that one of them keeps the fields that it has had, see withFieldsThatFit.
+func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue.Query) (narrows bool, _ error) {
 	var entries []catalogue.Entry
+	isNarrower := func(w spec.Writer) bool {
+		return w.Name == edited.Name && !slices.Equal(w.Members, edited.Parsed.Rows.Members)
+	}
 	err := g.recompileDownstream(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {
 		old, err := g.catalogue.Compile(ctx, v)
 		if err == nil && !keepsState(p, old) {
@@ -200,6 +204,7 @@ func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catal
 				"incompatible with the new spec, because a column changes from or to an enum or citext: %s recomputes both",
 				v.Name, howto.ReplaceWithSpec.For(edited.Name)).With("readers", []string{v.Name})
 		}
+		narrows = narrows || slices.ContainsFunc(next.Reads, isNarrower)
 		if len(entries) == 0 || entries[len(entries)-1].Name != v.Name {
 			q, err := g.catalogue.Find(v.Name)
 			if err != nil {
@@ -216,8 +221,11 @@ func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catal
 		}
 		return nil
 	})
+	if err == nil {
+		err = g.checkReadersContinue(ctx, edited)
+	}
 	for i := 0; err == nil && i < len(entries); i++ {
 		err = catalogue.Put(t, entries[i])
 	}
-	return err
+	return narrows, err
 }

@@ -18,14 +18,14 @@ type Change struct {
 	NeedsFeature bool `json:"-"`
 	// Reshapes means that the same state may give rows with other fields or values.
 	Reshapes bool `json:"-"`
-	// Warning is for the response to the edit, if the change may lose rows; otherwise it is "".
-	Warning string `json:"-"`
 
 	harmless      bool // it cannot be the reason why an operator stores other rows
 	exactness     exactness
 	newSink       *NewSink
 	rewrites      bool // see Changes.RewriteGroups
 	choosesSchema bool // see Changes.ChooseSchema
+
+	dropsAggregates bool // the edit does, see Changes.NoteDeadLetters
 }
 
 // Verdict says whether a query keeps its state.
@@ -70,16 +70,6 @@ func (list Changes) Reason() string {
 		return list[at].Effect
 	}
 	return ""
-}
-
-// Warnings returns the distinct warnings of the changes.
-func (list Changes) Warnings() (warnings []string) {
-	for _, c := range list {
-		if c.Warning != "" && !slices.Contains(warnings, c.Warning) {
-			warnings = append(warnings, c.Warning)
-		}
-	}
-	return warnings
 }
 
 // NeedingFeature returns pointers to the members that have a change with NeedsFeature.

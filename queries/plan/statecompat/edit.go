@@ -55,8 +55,10 @@ func Compare(old, next *Plan, hasPendingRows bool) (changes Changes) {
 		obstacle = changesRanks
 	default:
 		for i := range changes {
+			changes[i].dropsAggregates = next.dropsAggregates(old)
 			changes[i].NeedsFeature = changes[i].NeedsFeature || next.HasPlaces && !old.HasPlaces
 		}
+		changes.noteNewPlaces(old, next)
 		changes = append(changes, ofSourceSchemas(old, next)...)
 		return append(changes, ofSinkSchema(old, next, changes)...)
 	}

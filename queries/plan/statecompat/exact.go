@@ -25,6 +25,24 @@ func (list Changes) IsExact(hasReaders bool) bool {
 	})
 }
 
+// NoteDeadLetters takes into account that the query has rejected records. An aggregate that the edit removes may have
+// failed for them, so a fresh run would count them.
+func (list Changes) NoteDeadLetters() {
+	for i := range list {
+		if list[i].dropsAggregates {
+			list[i].exactness = inexact
+		}
+	}
+}
+
+// dropsAggregates reports whether old computes an aggregate that p lacks.
+func (p *Plan) dropsAggregates(old *Plan) bool {
+	return !slices.EqualFunc(old.Stages, p.Stages, func(a, b *Stage) bool {
+		isDropped := func(place int) bool { return !slices.Contains(b.Groups.places().Aggregates, place) }
+		return a.Groups == nil || b.Groups == nil || !slices.ContainsFunc(a.Groups.places().Aggregates, isDropped)
+	})
+}
+
 // exactnessOf judges the edit of a field, provided that the plans have the same stages and state.
 func exactnessOf(old, next *Plan, e spec.Edit) exactness {
 	isExact := false
@@ -106,6 +124,5 @@ func (s *Stage) buildsStateOf(old *Stage) bool {
 	if s.Groups == nil || old.Groups == nil {
 		return s.Groups == old.Groups && s.Window == nil
 	}
-	isNew := func(place int) bool { return place >= len(old.Groups.places().List) }
-	return slices.Equal(s.Groups.Keys, old.Groups.Keys) && !slices.ContainsFunc(s.Groups.places().Aggregates, isNew)
+	return slices.Equal(s.Groups.Keys, old.Groups.Keys) && !s.addsPlaces(old)
 }

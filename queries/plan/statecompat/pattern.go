@@ -48,7 +48,7 @@ func (s stageEdit) ofClear(field *spec.Node) Change {
 	if c.State == Kept {
 		c.Effect = "makes further matches alarms"
 	}
-	return s.warnOfNewInputs(c)
+	return s.withoutNewInputs(c)
 }
 
 // withInputsOfPattern returns c, unless the edited condition changes the rows that a join or another step before the
@@ -58,17 +58,16 @@ func (s stageEdit) withInputsOfPattern(c Change) Change {
 		return c
 	}
 	if inputs := s.ofStreamStep(); inputs.State != Kept || inputs.NeedsFeature {
-		return s.warnOfNewInputs(inputs)
+		return s.withoutNewInputs(inputs)
 	}
-	return s.warnOfNewInputs(c)
+	return s.withoutNewInputs(c)
 }
 
-// warnOfNewInputs adds a warning to c if the conditions read fields that the waiting rows lack.
-func (s stageEdit) warnOfNewInputs(c Change) Change {
+// withoutNewInputs returns c, unless the conditions read fields that the waiting rows lack.
+func (s stageEdit) withoutNewInputs(c Change) Change {
 	isStored := func(name string) bool { return slices.Contains(s.before.PatternInputs, name) }
 	if added := slices.DeleteFunc(slices.Clone(s.after.PatternInputs), isStored); c.State == Kept && len(added) > 0 {
-		c.Warning = fmt.Sprintf("the rows that wait for the watermark have no %s, so the pattern reads null there and may "+
-			"miss matches or the end of an alarm: a replacement reads these rows again", spec.QuotedList(added))
+		return needsRebuild(fmt.Sprintf("tests %s, which the waiting rows lack", spec.QuotedList(added)))
 	}
 	return c
 }

@@ -71,7 +71,7 @@ type Grouping struct {
 	Columns []string // the names of the grouped rows
 	Keys    []string // identify the expressions of the keys
 	Calls   []Call
-	Inputs  []Input // for each of Calls
+	Marks   [][]int // for each of Calls, those of the rows that lack its fields; see Place
 	Running bool
 	// Withdraws means that the groups note which of their rows stand, only because they have a condition.
 	Withdraws bool
@@ -86,17 +86,11 @@ type Call struct {
 	aggregates.Place
 	Name      string
 	Function  string // as the spec or the planner of SQL names it
-	Arguments string // identifies the arguments and the filter
+	Arguments string // identifies the arguments and the filter, and for a window all conditions before it
 	// Widened means that Function is the sum for bigint. A query whose column was once narrower keeps the plain sum.
 	Widened bool
 	Whole   int  // see relation.Call
 	Implied bool // likewise
-}
-
-// Input says which rows have no values for a Call, because they are older than an edit.
-type Input struct {
-	Marks   []int // see Place
-	Partial bool  // an earlier stage will pass on such rows, which cannot be told from others
 }
 
 // continues reports whether c can go on with the accumulator of a call before the edit.
@@ -142,12 +136,10 @@ func (g *Grouping) PlacesAfter(old *Grouping, nowMs int64) (_ *Places, obstacle 
 	return next, ""
 }
 
-// PartialWindows returns the Change.Effect if an aggregate of a window reads a partial value, and otherwise "".
-func (g *Grouping) PartialWindows() (obstacle string) {
-	if g.Running || !slices.ContainsFunc(g.Inputs, func(in Input) bool { return in.Partial }) {
-		return ""
-	}
-	return "would give partial windows, because the rows that an earlier stage holds lack the new value"
+// HasInputsOf reports whether two groupings have the same keys, and aggregates with the same arguments.
+func (g *Grouping) HasInputsOf(old *Grouping) bool {
+	sameArguments := func(a, b Call) bool { return a.Arguments == b.Arguments }
+	return slices.Equal(g.Keys, old.Keys) && slices.EqualFunc(g.Calls, old.Calls, sameArguments)
 }
 
 // equal reports whether two groupings have the same keys and aggregates, with the same names.
@@ -165,7 +157,7 @@ func (g *Grouping) addPlaces(parts []int, old *Grouping, next *Places, counter P
 		case old.LacksTimes && !aggregates.Named(c.Fn).InAnyOrder:
 			return "needs the order of rows, which the join has not stored"
 		}
-		counter.Marks = append(counter.Marks, g.Inputs[i].Marks...)
+		counter.Marks = append(counter.Marks, g.Marks[i]...)
 	}
 	guard := 0
 	if counter.Marks != nil && !g.Running {
@@ -271,6 +263,29 @@ func (s stageEdit) ofGroups(e spec.Edit) Change {
 		}
 	}
 	return c
+}
+
+// addsPlaces reports whether s has an aggregate in a place that old lacks.
+func (s *Stage) addsPlaces(old *Stage) bool {
+	if s.Groups == nil || old.Groups == nil {
+		return false
+	}
+	stored := len(old.Groups.places().List)
+	return slices.ContainsFunc(s.Groups.places().Aggregates, func(place int) bool { return place >= stored })
+}
+
+// noteNewPlaces marks the changes that give aggregates new places indirectly, as a filter before a window does.
+func (list Changes) noteNewPlaces(old, next *Plan) {
+	keepsPlaces := func(a, b *Stage) bool { return !b.addsPlaces(a) }
+	if slices.EqualFunc(old.Stages, next.Stages, keepsPlaces) {
+		return
+	}
+	for i := range list {
+		if c := &list[i]; c.exactness == inexact && c.Effect == fromNowOn {
+			c.NeedsFeature, c.Reshapes = true, true
+			c.Effect += "; the aggregates that it affects are null for the groups that already have rows in their window"
+		}
+	}
 }
 
 // mayConcern reports whether an edit may be that of the aggregate with the given name.
