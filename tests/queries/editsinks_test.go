@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -10,7 +11,10 @@ import (
 	"time"
 
 	"leat/connectors/sinks/webhook"
+	"leat/internal/fault"
+	"leat/internal/loss"
 	"leat/log/bus"
+	"leat/queries/manage/change"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/querytest/fetchtest"
@@ -238,4 +242,62 @@ func TestEditOfTheTopicsForRejectedRows(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestRemovalOfASinkWithUnwrittenRows: no call drops the rows that the sink has yet to write, unless it has consent.
+func TestRemovalOfASinkWithUnwrittenRows(t *testing.T) {
+	t.Parallel()
+	without := []byte(named("q", wholeRows))
+	edit := func(ctx context.Context, m *managed) ([]string, error) {
+		_, warnings, _, err := m.Changes.Edit(ctx, without)
+		return warnings, err
+	}
+	redefine := func(ctx context.Context, m *managed) ([]string, error) {
+		result, err := m.Changes.Redefine(ctx, change.Redefinition{Name: "q", Spec: without, FromNow: true})
+		return result.Warnings, err
+	}
+	replace := func(ctx context.Context, m *managed) ([]string, error) {
+		_, warnings, _, err := m.Changes.Replace(ctx, without)
+		return warnings, err
+	}
+	const row, unwritten = `{"a":1}`, "has yet to write 1 of its rows"
+	for name, c := range map[string]struct {
+		call                 func(context.Context, *managed) ([]string, error)
+		consents, recovers   bool
+		isRefused, isDropped bool
+	}{
+		"edit":                      {call: edit, isRefused: true},
+		"edit while it recovers":    {call: edit, recovers: true},
+		"edit with consent":         {call: edit, consents: true, isDropped: true},
+		"redefinition":              {call: redefine, isRefused: true},
+		"redefinition with consent": {call: redefine, consents: true, isDropped: true},
+		"replacement":               {call: replace},
+	} {
+		inVirtualTime(t, name, func(t *testing.T) {
+			m := startManager(t, querytest.Bus(t, nil), "one")
+			defer m.stop()
+			if err := m.bus.CreateTopic("out", 1); err != nil {
+				t.Fatal(err)
+			}
+			m.create(named("q", wholeRows+`,"sink":{"topic":"out"}`))
+			release := m.holdSinks()
+			querytest.Append(t, m.bus, 0, row)
+			settle()
+			if c.recovers {
+				time.AfterFunc(time.Second, release)
+			}
+			warnings, err := c.call(loss.WithConsent(t.Context(), c.consents), m)
+			if (err != nil) != c.isRefused || err != nil && fault.CodeOf(err) != loss.CodeRows ||
+				strings.Contains(fmt.Sprint(warnings, err), unwritten) != (c.isRefused || c.isDropped) {
+				t.Errorf("warnings %q, error %v", warnings, err)
+			}
+			settle()
+			release()
+			if c.isDropped {
+				m.wantRecords("out")
+			} else {
+				m.wantRecords("out", row)
+			}
+		})
+	}
 }

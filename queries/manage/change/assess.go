@@ -106,8 +106,9 @@ func (s *Service) AssessRedefinition(ctx context.Context, change Redefinition) (
 	}
 	ids := catalogue.IDs(math.MaxInt64) // no stored version has one of these
 	c := &cascade{Service: s, ctx: ctx, change: &change, txn: &bus.Txn{}, ids: &ids, dryRun: true}
-	a, err := c.assessment(asConflict(c.replaceSpec()))
-	return a, c.result.Warnings, err
+	unwritten, refusal := s.drainRemovedSinks(ctx, change.Name, change.Spec, true)
+	a, err := c.assessment(cmp.Or(asConflict(c.replaceSpec()), refusal))
+	return a, append(c.result.Warnings, unwritten...), err
 }
 
 // assessSpec assesses the change that replaceSpec has added to the transaction.

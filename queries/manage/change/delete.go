@@ -62,22 +62,31 @@ func (s *Service) checkDeletion(ctx context.Context, q *catalogue.Query) (err er
 	if _, err := loss.Check(ctx, damage); err != nil { // before the wait
 		return err
 	}
+	_, err = s.checkDrained(ctx, q, q.Sinks, damage, s.runsNoJobs)
+	return err
+}
+
+// checkDrained drains some sinks of q, and passes damage to loss.Check with the rows that they have yet to write.
+func (s *Service) checkDrained(
+	ctx context.Context, q *catalogue.Query, sinks []sink.Sink, damage loss.Damage, dryRun bool,
+) (warnings []string, err error) {
 	// With consent, a query can be deleted although its shard is lost.
-	if damage.Losses, err = s.drain(ctx, q); err != nil && !loss.Allowed(ctx) {
-		return err
+	if damage.Losses, err = s.drain(ctx, q, sinks, dryRun); err != nil && !loss.Allowed(ctx) {
+		return nil, err
 	}
 	damage.Remedy = "repeat the call when they are written"
 	if q.Paused {
 		damage.Remedy = "resume the query first, so that they are written"
 	}
-	_, err = loss.Check(ctx, damage)
-	return err
+	return loss.Check(ctx, damage)
 }
 
-// drain waits until the sinks of q have written the rows that are committed now, and describes those that remain. It
+// drain waits until some sinks of q have written the rows that are committed now, and describes those that remain. It
 // does not wait for later rows, so it ends under live input too.
-func (s *Service) drain(ctx context.Context, q *catalogue.Query) (unwritten []string, _ error) {
-	if len(q.Sinks) == 0 {
+func (s *Service) drain(
+	ctx context.Context, q *catalogue.Query, sinks []sink.Sink, dryRun bool,
+) (unwritten []string, _ error) {
+	if len(sinks) == 0 {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, DrainTime)
@@ -86,7 +95,7 @@ func (s *Service) drain(ctx context.Context, q *catalogue.Query) (unwritten []st
 		return nil, fmt.Errorf("wait for the log to catch up: %w", err)
 	}
 	ends := map[output.Log]log.Offset{}
-	for _, to := range q.Sinks {
+	for _, to := range sinks {
 		p, err := s.topics.Partition(to.Log.Topic(q.ID), 0)
 		if err != nil && fault.KindOf(err) != fault.NotFound { // NotFound: the job has never begun
 			return nil, err
@@ -97,9 +106,9 @@ func (s *Service) drain(ctx context.Context, q *catalogue.Query) (unwritten []st
 		switch unwritten, fails, err := s.unwritten(q, ends); {
 		case err != nil || unwritten == nil || q.Paused || ctx.Err() != nil:
 			return unwritten, err
-		case fails && (s.runsNoJobs || loss.Allowed(ctx)): // otherwise the failure gets time to pass
+		case fails && (dryRun || loss.Allowed(ctx)): // otherwise the failure gets time to pass
 			return unwritten, nil
-		case s.runsNoJobs: // a dry run expects a sink that works to finish
+		case dryRun: // a dry run expects a sink that works to finish
 			return nil, nil
 		case !flushed:
 			if err := s.flush(ctx, q, ends[output.Results]); err != nil {
@@ -119,7 +128,11 @@ func (s *Service) unwritten(
 	q *catalogue.Query, ends map[output.Log]log.Offset,
 ) (texts []string, fails bool, _ error) {
 	for _, to := range q.Sinks {
-		rows, err := s.backlog(q, to, ends[to.Log])
+		end, isDrained := ends[to.Log]
+		if !isDrained {
+			continue
+		}
+		rows, err := s.backlog(q, to, end)
 		if err != nil {
 			return nil, false, err
 		}

@@ -6,13 +6,40 @@ import (
 	"maps"
 	"slices"
 
+	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/loss"
+	"leat/internal/usertext"
 	"leat/queries/output"
 	"leat/queries/plan/statecompat"
 	"leat/queries/sink"
+	"leat/queries/spec"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 )
+
+// sinkMembers has the members of a spec that name the sinks of the logs.
+var sinkMembers = map[output.Log]string{output.Results: "sink", output.Late: "late", output.Dead: "on_error"}
+
+// drainRemovedSinks lets the sinks finish that the named query has and the spec in body lacks, and has the results of
+// loss.Check for the rows that remain. An edit stops such a sink at once, whereas one that takes its place gets these
+// rows. Call it before the transaction of the edit, which reports a missing query or an invalid spec.
+func (s *Service) drainRemovedSinks(
+	ctx context.Context, name string, body []byte, dryRun bool,
+) (warnings []string, _ error) {
+	_, root := spec.NewReader(usertext.PlainJSON(body))
+	q, err := s.catalogue.Find(name)
+	if err != nil || root.Member("name") == nil || authz.CheckQuery(ctx, q) != nil {
+		return nil, nil
+	}
+	removed := slices.DeleteFunc(slices.Clone(q.Sinks), func(to sink.Sink) bool {
+		member := root.Member(sinkMembers[to.Log])
+		return member != nil && member.Kind == codecs.Object
+	})
+	damage := loss.Damage{Action: fmt.Sprintf("removing a sink of query %q", name)}
+	return s.checkDrained(ctx, q, removed, damage, dryRun || s.runsNoJobs)
+}
 
 // editSinks records where the sinks begin that an edit has given q, and which keys it abandons. e must have the new
 // spec and its changes.

@@ -119,6 +119,11 @@ func (s *Service) Redefine(ctx context.Context, change Redefinition) (result Red
 		}
 		return result, err
 	}
+	unwritten, err := s.drainRemovedSinks(ctx, change.Name, change.Spec, false)
+	if err != nil {
+		return result, err
+	}
+	defer func() { result.Warnings = append(result.Warnings, unwritten...) }()
 	// Preparing a declaration may create its topic. Do that before the transaction, which blocks other changes.
 	if change.Declare != nil {
 		if err := s.topics.Barrier(ctx, bus.MetaShard); err != nil {

@@ -156,6 +156,13 @@ func (r *request) run(ctx context.Context) error {
 		r.outcome = outcome{}
 		return prepare(ctx, t, ids, q)
 	}
+	if r.how == ByEdit {
+		unwritten, err := r.drainRemovedSinks(ctx, r.name, r.body, r.dryRun)
+		if err != nil {
+			return err
+		}
+		r.warnings = append(r.warnings, unwritten...)
+	}
 	if !r.dryRun {
 		return r.catalogue.Alter(ctx, string(r.how), r.name, attempt)
 	}

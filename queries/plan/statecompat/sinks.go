@@ -44,7 +44,7 @@ func (s stageEdit) ofSink(of output.Log) Change {
 	c.NeedsFeature, c.newSink = true, n
 	c.choosesSchema = old != nil && old.HasSchema() || next != nil && next.HasSchema()
 	if next == nil {
-		c.Effect = "stops the sink, even if it has rows left to write"
+		c.Effect = "stops the sink when it has written the rows so far"
 		return c
 	}
 	needsView := next.Keyed() && (next.AllKeys || next.Changes)
