@@ -179,7 +179,7 @@ func holdDifferences(b *fakebus.Bus) {
 // query and of its reader end up with the rows of their views.
 func TestDifferenceUnderLoad(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	for _, seed := range []uint64{0, 1, 2, 14} { // the last two often halt the query while it catches up
 		inVirtualTime(t, fmt.Sprint(seed), func(t *testing.T) {
 			m := replaceUnderLoad(t, seed, func(name, sink string, version int) string {
 				return named(name, fmt.Sprintf(`"sink":{"topic":%q},"source":{"topic":"in"},"group_by":[{"k":"id %% %d"}],`+

@@ -46,7 +46,8 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 				return false, nil
 			}
 			if saved.Completed || q.Parsed == nil || q.Paused || q.IsHalting() || storedfailure.Exists(u.docs, q) {
-				return saved.CatchUp == nil, nil
+				// A halted query never catches up, and is replaced only when its readers have finished its last round.
+				return saved.CatchUp == nil || q.IsHalting() && saved.HasRound(), nil
 			}
 			if backlog == nil {
 				if err = u.awaitCaughtUp(ctx, r, q, visited); err == nil {
