@@ -134,7 +134,7 @@ func (e *engineBench) replaceOnce() (fresh, replaced time.Duration, peakBytes in
 // replacementCost is the time that a replacement has taken, and what the node holds after it.
 type replacementCost struct {
 	took, cpu time.Duration
-	logBytes  int64 // in the files of the shards, which leaves out the raft log
+	logBytes  int64 // in the files of all partitions
 	openFiles int
 }
 
@@ -174,6 +174,13 @@ func (q *replacedQuery) holdings() (logBytes int64, openFiles int, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	logBytes, err = diskBytes(filepath.Join(q.dir, "shards"))
+	shards, err := filepath.Glob(filepath.Join(q.dir, "shards", "*", "p"))
+	for _, partitions := range shards {
+		bytes, err := diskBytes(partitions)
+		if err != nil {
+			return 0, 0, err
+		}
+		logBytes += bytes
+	}
 	return logBytes, len(files), err
 }
