@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -71,7 +72,7 @@ func (q *replacedQuery) run(create bool, least int) (took, cpu time.Duration, er
 		})
 	}
 	if err == nil {
-		_, err = queries.ViewInOrder(q.ctx, name, client.ViewOrder{Limit: 1})
+		err = q.awaitView(name)
 	}
 	if err != nil {
 		return 0, 0, err
@@ -79,6 +80,16 @@ func (q *replacedQuery) run(create bool, least int) (took, cpu time.Duration, er
 	took = time.Since(began)
 	after, err := q.awaitRest()
 	return took, after - before, err
+}
+
+// awaitView waits until the view of a query has all its results.
+func (q *replacedQuery) awaitView(name string) error {
+	for {
+		_, err := q.node.client.Queries().ViewInOrder(q.ctx, name, client.ViewOrder{Limit: 1})
+		if refusal, ok := errors.AsType[*client.Error](err); !ok || refusal.Code != "view_behind" {
+			return err
+		}
+	}
 }
 
 // awaitRest waits until the node has ended its work in the background, and returns its processor time.
