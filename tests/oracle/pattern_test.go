@@ -89,14 +89,27 @@ func (r *graphEditRun) runWithEditOfPattern() error {
 	unedited := rowsAt(last)
 	s.Pattern = r.random.editPattern(s.Pattern, r.g.Evaluate(first).stages[s].watermark)
 	r.g.outcomes, r.g.unlimited = nil, true
+	if err := r.put("keep"); mixesSpecs(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
 	if !slices.Equal(unedited, rowsAt(last)) {
 		r.tally.add("other rows than without the edit")
 	}
-	if err := r.put("keep"); err != nil {
-		return err
-	}
 	r.node.runFor(time.Minute) // so that the old version reads no further record
 	return round(last)
+}
+
+// mixesSpecs reports whether an edit of a pattern was refused because waiting rows lack a field that it tests, or
+// because a later step would combine the matches of both specs.
+func mixesSpecs(err error) bool {
+	reasons := []string{
+		"which the waiting rows lack", "tests a value that is null", "the filter of a side of a join",
+		"would give partial windows", "changes which rows precede a row", "computes a field from a value that is null",
+	}
+	return errors.Is(err, errIncompatible) &&
+		slices.ContainsFunc(reasons, func(reason string) bool { return strings.Contains(err.Error(), reason) })
 }
 
 // TestEvaluatePatterns checks the oracle itself, with results that have been worked out from the manual.
