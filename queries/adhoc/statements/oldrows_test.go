@@ -14,8 +14,8 @@ func TestSelectRightAfterAnEdit(t *testing.T) {
 	for i := range 10 {
 		n.wantOf(Request{SQL: fmt.Sprintf(view, i+1), FromNow: true}, "x|1")
 	}
-	const retyped = `CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT k AS k10, max(at) AS n10 FROM s GROUP BY k`
-	n.wantOf(Request{SQL: retyped + `; SELECT n10 IS NULL FROM v`, FromNow: true}, "t")
+	const retyped = `CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT k AS k10, 'n' || count(*) AS n10 FROM s GROUP BY k`
+	n.wantOf(Request{SQL: retyped + `; SELECT n10 FROM v`, FromNow: true}, "n1")
 	if err := n.manager.Changes.Pause(t.Context(), "v"); err != nil {
 		t.Fatal(err)
 	}

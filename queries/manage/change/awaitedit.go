@@ -29,7 +29,7 @@ func (s *Service) newPendingEdit(old, edited *catalogue.Query) *pendingEdit {
 	isNew := func(name string) bool { return !slices.Contains(old.Parsed.Rows.Members, name) }
 	adds := slices.ContainsFunc(edited.Parsed.Rows.Members, isNew)
 	reshapes := adds || retypedColumns(old, edited) != nil
-	return &pendingEdit{edited, saved, reshapes && edited.Parsed.Groups().Endless() && saved.Rows.Out > 0, !adds}
+	return &pendingEdit{edited, saved, reshapes && hasEndlessGroups(edited.Parsed.Rows) && saved.Rows.Out > 0, !adds}
 }
 
 // hasRewritten reports whether the new job has emitted all groups. last is a checkpoint of the old job.

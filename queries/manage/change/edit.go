@@ -74,7 +74,7 @@ func oldRowsWarning(old, edited *catalogue.Query) spec.Warnings {
 // returns nil for an aggregation whose groups never expire, because such a query emits all its rows again.
 func fieldsMissingInOldRows(old, edited *catalogue.Query) (added []string) {
 	if old.Parsed == nil || edited.Parsed == nil || old.Parsed.Rows.Members == nil || !edited.Parsed.Rows.HasView() ||
-		edited.Parsed.Groups().Endless() {
+		hasEndlessGroups(edited.Parsed.Rows) {
 		return nil
 	}
 	for _, name := range edited.Parsed.Rows.Members {

@@ -2,7 +2,9 @@ package change
 
 import (
 	"fmt"
+	"slices"
 
+	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
 )
@@ -10,10 +12,18 @@ import (
 // SQL reads the rows that a query wrote before an edit with the new columns, by name.
 // Running groups are written again, and other rows stay.
 
+// hasEndlessGroups reports whether rows are groups that never end, or are selected from such groups, as in a total.
+func hasEndlessGroups(rows *relation.Node) bool {
+	if groups, is := rows.Op.(relation.Aggregate); is {
+		return groups.Window.Endless()
+	}
+	return slices.ContainsFunc(rows.Inputs, hasEndlessGroups)
+}
+
 // retypedRowsWarning returns a warning if an edit gives columns other types, and the existing rows stay as they are.
 func retypedRowsWarning(old, edited *catalogue.Query) spec.Warnings {
 	retyped := retypedColumns(old, edited)
-	if retyped == nil || edited.Parsed.Groups().Endless() {
+	if retyped == nil || hasEndlessGroups(edited.Parsed.Rows) {
 		return nil
 	}
 	return spec.Warnings{fmt.Sprintf(`the rows that were written before this edit keep their old values, which SQL now `+
