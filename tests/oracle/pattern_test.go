@@ -58,7 +58,8 @@ func TestEditsOfPatterns(t *testing.T) {
 	var tally editTally
 	cases := eachSeedInBubble(t, uint64(testenv.Count(8, defaultCases/4)), func(t *testing.T, seed uint64) error {
 		r := &graphEditRun{random: newGenerator(seed, 76, leaves{}), tally: &tally}
-		for r.g == nil || r.g.UntilEnd || r.g.isTimed() {
+		hasWindows := func(s *Stage) bool { return s.Window > 0 && !s.Running } // the edit would make the open ones null
+		for r.g == nil || r.g.UntilEnd || r.g.isTimed() || slices.ContainsFunc(r.g.stages(), hasWindows) {
 			r.g = GeneratePatternGraph(r.random.Uint64N(1 << 30))
 		}
 		r.c = &Case{Seed: r.g.Seed, Query: &Query{}, Topics: r.g.Topics, Logs: r.g.Logs}
