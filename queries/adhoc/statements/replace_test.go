@@ -442,7 +442,7 @@ func TestReplacingFromNow(t *testing.T) {
 		CREATE MATERIALIZED VIEW m AS SELECT k, sum(v) AS total FROM s GROUP BY k; TABLE m`, "0|11")
 	n.trim("s")
 	const replace = `CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT k, sum(v) AS total, count(*) AS n FROM s GROUP BY k`
-	n.wantNamed(Request{SQL: "EXPLAIN " + replace}, "with leat.from_now it could keep", "would lose rows: the first records")
+	n.wantNamed(Request{SQL: "EXPLAIN " + replace}, "to new records only", "would lose rows: the first records")
 	n.wantNamed(Request{SQL: "EXPLAIN " + replace, FromNow: true}, "the view would keep its state")
 	n.wantNamed(Request{SQL: replace}, "55000", "from_now")
 	session, err := settings.New("ada", "db", 1).With("leat.from_now", "on")
@@ -453,6 +453,19 @@ func TestReplacingFromNow(t *testing.T) {
 	n.want(`INSERT INTO s VALUES (0, 20); TABLE m`, "0|31|1")
 }
 
+// TestReplacingAFilter: SELECT reads all rows of a materialized view without groups, so they follow the new definition,
+// and are not given up because their records are gone.
+func TestReplacingAFilter(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	const replace = `CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT v FROM s WHERE v > `
+	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1), (10); `+replace+`5; TABLE m`, "10")
+	n.want(replace+`0; SELECT sum(v) FROM m`, "11")
+	n.trim("s")
+	n.wantNamed(Request{SQL: replace + "-1"}, "55000", "expired")
+	n.want(`SELECT sum(v) FROM m`, "11")
+}
+
 // TestExplainOfAHandover: EXPLAIN assesses the method that the statement would use.
 func TestExplainOfAHandover(t *testing.T) {
 	t.Parallel()
@@ -460,8 +473,8 @@ func TestExplainOfAHandover(t *testing.T) {
 	const view = `MATERIALIZED VIEW m WITH (sink.topic = 'out') AS SELECT v FROM s`
 	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1); CREATE `+view+`; TABLE m`, "1")
 	const explain = `EXPLAIN CREATE OR REPLACE ` + view + ` WHERE v > 0`
-	n.wantNamed(Request{SQL: explain}, "its sink would get no row twice")
-	n.wantNamed(Request{SQL: explain, AllowLoss: true}, "would get all of them a second time")
+	n.wantNamed(Request{SQL: explain}, "no row would be sent twice", "reads no records")
+	n.wantNamed(Request{SQL: explain, AllowLoss: true}, "no row would be sent twice")
 }
 
 // TestHandoverOfDependents: the sink of a view gets no row twice if a view that it reads is replaced.

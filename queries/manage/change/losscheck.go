@@ -143,7 +143,7 @@ func (c *lossCheck) compare(
 	q *catalogue.Query, old, own *checkpoint.Checkpoint, isLast bool,
 ) (leftOut string, caughtUp bool, err error) {
 	readers, err := c.losses.Catalogue.Readers(q.Name)
-	hasHistory := q.Rebuild.Parsed.Rows.HasView() || len(readers) > 0
+	hasHistory := sweep.ShowsHistory(q.Rebuild) || len(readers) > 0
 	if err != nil || !hasHistory && len(c.plan.StatefulNodes()) == 0 {
 		return "", err == nil, err
 	}

@@ -31,7 +31,7 @@ func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses LossL
 	if err != nil {
 		return LossList{Uncertain(err)}
 	}
-	keepsHistory := next.Parsed.Rows.HasView() || len(readers) > 0
+	keepsHistory := ShowsHistory(next) || len(readers) > 0
 	for number, source := range p.Sources {
 		if !slices.Contains(next.Handover.OwnStart, source.Topic) {
 			source.Start = spec.Start{}
@@ -66,6 +66,12 @@ func (l Losses) beginsInTime(topic string, own, other checkpoint.SourceProgress)
 		}
 	}
 	return own.TopicID == other.TopicID
+}
+
+// ShowsHistory reports whether users read the rows that version v computes from old records. They do in a view, and
+// with SELECT in a materialized view, unless its job is to send events to a sink.
+func ShowsHistory(v *catalogue.Query) bool {
+	return v.Parsed.Rows.HasView() || v.Parsed.Statement != nil && v.AppendingSink() == nil
 }
 
 // Repeats reports whether a sink would get rows a second time if next replaced q without a handover. That includes
