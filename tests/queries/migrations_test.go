@@ -177,18 +177,14 @@ func TestAdviceAfterAChange(t *testing.T) {
 			before := s.tableOf("q")
 			s.copyTable(ordersAtFirst, c.after)
 			s.wantTable("q", before...)
-			advice, follow := editIt, s.Changes.Replace
-			if strings.HasSuffix(c.members, `"sink":{"topic":"out"}`) { // it would miss the changes since the migration
-				advice, follow = rebuildQ, s.rebuildAnyway
-			}
-			if w := s.status("q").Waiting; len(w) != 1 || !strings.Contains(w[0].Advice, advice) ||
+			if w := s.status("q").Waiting; len(w) != 1 || !strings.Contains(w[0].Advice, editIt) ||
 				!strings.Contains(w[0].Message+w[0].Advice, c.reason) {
 				t.Errorf("%s waits for %q, want %q", c.members, w, c.reason)
 			}
 			if c.edited == "" {
 				c.edited = c.members
 			}
-			_, _, _, err := follow(t.Context(), []byte(named("q", c.edited)))
+			_, _, _, err := s.Changes.Replace(t.Context(), []byte(named("q", c.edited)))
 			s.check(err)
 			settle()
 			s.wantTable("q", c.want)

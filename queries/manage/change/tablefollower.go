@@ -47,7 +47,7 @@ func (rb *rebuilder) followTables(ctx context.Context, q *catalogue.Query) (chan
 	} else if storedfailure.Exists(rb.docs, q.Rebuild) {
 		subject := monitor.SubjectOf(q)
 		advice = fmt.Sprintf(`its rebuild has failed, and %s says why: correct the %s with %s`,
-			howto.ShowQuery.For(q.Name), subject.Definition(), rb.recomputation(q))
+			howto.ShowQuery.For(q.Name), subject.Definition(), subject.Recompute())
 	} else if v.Shard != q.Shard && rb.runner.Find(v.ID) == nil {
 		advice = fmt.Sprintf(`it is being rebuilt on another node, and %s shows the progress`, howto.ShowQuery.For(q.Name))
 	}
@@ -76,24 +76,14 @@ func (rb *rebuilder) followChange(ctx context.Context, q, v *catalogue.Query) (a
 		return "", nil
 	case change.MixesLabels:
 		return fmt.Sprintf("it reads old records too, which keep their label, so name both labels in the %s with %s",
-			subject.Definition(), rb.recomputation(q)), nil
+			subject.Definition(), subject.Recompute()), nil
 	case change.Effect != tablechange.Relabeled:
 		if obstacle, err = rb.followColumns(ctx, q, old, present, change); obstacle == "" {
 			return "", err
 		}
 	}
 	return fmt.Sprintf("undo that change, or adapt the %s with %s; the query does not adapt automatically, because %s",
-		subject.Definition(), rb.recomputation(q), obstacle), nil
-}
-
-// recomputation returns the call or the statement that adapts q to its changed tables. After a replacement, a sink
-// without a key would miss the changes of the rows since the query has stopped, so such a query needs a rebuild.
-func (rb *rebuilder) recomputation(q *catalogue.Query) string {
-	dependents, _ := rb.catalogue.Dependents(q.Name) // safe to ignore: a replacement checks them again
-	if q.Unreadable == nil && q.Parsed.Rows.HasView() && slices.ContainsFunc(append(dependents, q), appendsToSink) {
-		return monitor.SubjectOf(q).Rebuild()
-	}
-	return monitor.SubjectOf(q).Recompute()
+		subject.Definition(), subject.Recompute(), obstacle), nil
 }
 
 // followColumns adapts the newest version of q to changed columns or keys, or returns the reason why it cannot. old is
