@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/internal/loss"
 	"leat/internal/usertext"
@@ -140,7 +141,7 @@ func (c *cascade) recompute(q *catalogue.Query, text []byte, next *plan.Plan) (*
 	}
 	v.ID, v.Shard, c.recomputesRoot = c.ids.Next(), q.Shard, true
 	var f forfeit
-	switch possible, err := c.canHandOver(c.ctx, q); {
+	switch possible, err := c.canHandOver(c.ctx, q, q.WithVersion(v, catalogue.Building)); {
 	case err != nil:
 		return nil, err
 	case possible:
@@ -155,12 +156,16 @@ func (c *cascade) recompute(q *catalogue.Query, text []byte, next *plan.Plan) (*
 	return &v, nil
 }
 
-// canHandOver reports whether a new version can take over from q. It returns an error if that is only a matter of time.
-func (s *Service) canHandOver(ctx context.Context, q *catalogue.Query) (bool, error) {
-	if err := s.checkReplace(ctx, q.Name); err != nil {
-		if fault.CodeOf(err) == "not_ready" {
-			err = nil
-		}
+// canHandOver reports whether built can take over from q. It returns an error if that is only a matter of time.
+func (s *Service) canHandOver(ctx context.Context, q, built *catalogue.Query) (bool, error) {
+	// During an upgrade the results get no difference. A rebuild corrects them too, but it repeats the rows of sinks.
+	needed := feature.Changes
+	if s.losses.Repeats(q, built) {
+		needed = feature.Edits
+	}
+	if err := s.require(ctx, needed); fault.CodeOf(err) == "not_ready" {
+		return false, nil
+	} else if err != nil {
 		return false, err
 	}
 	if s.isSwitching(q) {

@@ -38,11 +38,11 @@ func (s *Service) Replace(
 }
 
 // checkReplace makes the checks of Replace that do not depend on the query.
-func (s *Service) checkReplace(ctx context.Context, name string) error {
+func (r *request) checkReplace(ctx context.Context) error {
 	if node := requestedNode(ctx); node != "" {
-		return errNotMoved(name, node)
+		return errNotMoved(r.name, node)
 	}
-	return s.require(ctx, feature.Edits)
+	return r.require(ctx, feature.Edits)
 }
 
 // lookupsRepeated is a warning and not a loss, because the present values are often the wanted ones.

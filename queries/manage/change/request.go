@@ -147,7 +147,7 @@ func (r *request) run(ctx context.Context) error {
 	case ByRebuild:
 		prepare = r.prepareRebuild
 	case ByReplace:
-		if err := r.checkReplace(ctx, r.name); err != nil {
+		if err := r.checkReplace(ctx); err != nil {
 			return err
 		}
 		prepare = r.prepareReplace
