@@ -45,6 +45,11 @@ func (c *cascade) refusal() error {
 			first, broken = cmp.Or(first, o), append(broken, o.broken)
 		}
 	}
+	if f := fault.As(c.rootRefusal); f != nil && broken != nil { // consent would permit both
+		both := *f
+		both.Message += ", which also breaks " + strings.Join(broken, ", ")
+		return &both
+	}
 	if c.rootRefusal != nil || broken == nil || loss.Allowed(c.ctx) && !c.change.KeepDependents {
 		return c.rootRefusal
 	}
