@@ -20,7 +20,7 @@ func (t *trial) checkHandovers(ctx context.Context, cluster *site) error {
 		for _, from := range leaving {
 			switch n := (renaming{from, to}); {
 			case !n.resendsToAddress():
-			case t.actionOf(to.Name) == Alter: // it continues at its position
+			case t.FromNow && t.actionOf(to.Name) == Alter: // it continues at its position
 			case t.actionOf(from.Name) == Drop && t.actionOf(to.Name) == Create: // see checkSuccessors
 			case cluster.hasResults(ctx, from.Name):
 				problems = append(problems, t.checkLoss(ctx, n.repetition("to rename a query, use "+howto.Prune+
