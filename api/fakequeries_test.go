@@ -120,6 +120,9 @@ func (f *fakeQueries) Change(_ context.Context, how change.Method, body []byte) 
 	if bytes.Contains(body, []byte(`"lookup"`)) {
 		return c, fault.New(fault.Conflict, "state_incompatible", "The state does not fit")
 	}
+	if how == change.Cheapest && bytes.Equal(body, f.queries[parsed.Name].spec) {
+		c.Method, c.Existing = change.Unchanged, true
+	}
 	c.Name, f.queries[parsed.Name].spec = parsed.Name, bytes.Clone(body)
 	return c, nil
 }

@@ -30,12 +30,15 @@ func TestPutQuery(t *testing.T) {
 	s := serve(t, nil)
 	const answer = `{"ok":true,"name":"q","warnings":[]}`
 	s.want(201, answer, "PUT", "/queries/q", flightsSpec)
-	s.want(200, answer, "PUT", "/queries/q", flightsSpec)
-	s.wantError(409, "query_exists", "PUT", "/queries/q", strings.Replace(flightsSpec, "{", `{"filter":"x > 1",`, 1))
-	s.want(200, answer, "PUT", "/queries/q?state=keep", strings.Replace(flightsSpec, "{", `{"filter":"x > 1",`, 1))
-	s.want(200, answer, "PUT", "/queries/q?state=keep", flightsSpec)
-	s.want(200, `{"ok":true,"name":"q","warnings":["rebuilt"],"rebuilding":true}`, "PUT", "/queries/q?state=rebuild", flightsSpec)
-	s.want(200, `{"ok":true,"name":"q","warnings":["replaced"],"rebuilding":true}`, "PUT", "/queries/q?state=replace", flightsSpec)
+	const edited = `{"ok":true,"name":"q","warnings":[],"method":"edit"}`
+	filtered := strings.Replace(flightsSpec, "{", `{"filter":"x > 1",`, 1)
+	s.wantError(409, "query_exists", "POST", "/queries", filtered)
+	s.want(200, edited, "PUT", "/queries/q", filtered)
+	s.want(200, edited, "PUT", "/queries/q?state=keep", flightsSpec)
+	for _, how := range []string{"rebuild", "replace"} {
+		s.want(200, `{"ok":true,"name":"q","warnings":["by `+how+`"],"rebuilding":true,"method":"`+how+`"}`,
+			"PUT", "/queries/q?state="+how, flightsSpec)
+	}
 	s.want(201, `{"ok":true,"name":"new","warnings":[],"rebuilding":false}`, "PUT", "/queries/new?state=rebuild", strings.Replace(flightsSpec, `"q"`, `"new"`, 1))
 	s.wantError(400, "invalid_parameter", "PUT", "/queries/q?state=lose", flightsSpec)
 	s.wantError(400, "invalid_query", "PUT", "/queries/other", flightsSpec)

@@ -173,7 +173,8 @@ func TestApplyAwaitsDependents(t *testing.T) {
 		d.want(1, "division by zero", "apply", "DIR")
 	}
 	d.write("m.sql", "CREATE MATERIALIZED VIEW m AS SELECT max(10 / v) FROM kept")
-	d.want(0, "has left out rows with errors", "apply", "DIR")
+	d.want(1, "the new spec leaves out the record at offset 0", "apply", "DIR")
+	d.want(0, "has left out rows with errors", "apply", "DIR", "--allow-loss")
 }
 
 func TestApplySource(t *testing.T) {

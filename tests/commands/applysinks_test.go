@@ -141,7 +141,7 @@ func TestApplyFromNow(t *testing.T) {
 
 		d.want(0, "", "topic", "delete-before", "heat", "--partition", "0", "--offset", "1")
 		d.write(path, "", "q.sql", view("SELECT max(v) AS v FROM heat"))
-		d.want(1, "Nothing has been changed. To rebuild", "apply", "DIR")
+		d.want(1, "to do it anyway", "apply", "DIR")
 		d.want(1, "cannot be applied to new records only", "apply", "DIR", "--from-now")
 		d.want(4, "is recomputed", "diff", "DIR", "--from-now", "--allow-loss")
 		d.want(0, "", "sql", "CREATE VIEW above AS SELECT v FROM hot")
@@ -158,15 +158,16 @@ func TestDryRunOfAnEdit(t *testing.T) {
 	d.want(0, "applied 2", "apply", "DIR")
 	d.write("queries/q.json", fmt.Sprintf(total, `"aggregate": {"n": "count()", "s": "sum(v)"}`))
 	edit := []string{"query", "edit", "total", "-f", filepath.Join(d.dir, "queries/q.json"), "--dry-run"}
-	d.want(0, "kept: /aggregate/s: counts from now on", edit...)
-	d.want(0, `"rebuild_loses"`, append(edit, "-o", "json")...)
+	d.want(0, "method: edit\nkept: /aggregate/s: counts from now on", append(edit, "--from-now")...)
+	d.want(0, "method: replace\nnot kept: /aggregate/s: applies to all records\nnot checked: ", edit...)
+	d.want(0, `"unchecked"`, append(edit, "-o", "json")...)
 	d.write("queries/q.json", fmt.Sprintf(total, `"aggregate": {"n": "count()"}, "group_by": ["v"]`))
-	d.want(4, "would be refused", edit...)
-	d.want(0, "needs a rebuild: /group_by", append(edit, "--replace")...)
-	d.want(4, "needs a rebuild: /group_by", "diff", "DIR") // no dry run has changed the query
+	d.want(4, "would be refused", append(edit, "--from-now")...)
+	d.want(0, "not kept: /group_by", append(edit, "--replace")...)
+	d.want(4, "not kept: /group_by", "diff", "DIR") // no dry run has changed the query
 }
 
-func TestApplyNamesLostAndRepeatedRows(t *testing.T) {
+func TestApplyNamesLostRows(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
 	const view = "CREATE MATERIALIZED VIEW total WITH (sink.topic = 'sent') AS SELECT sum(v) AS v FROM heat"
@@ -176,7 +177,6 @@ func TestApplyNamesLostAndRepeatedRows(t *testing.T) {
 	d.await("SELECT max(v) FROM sent", "\n3\n")
 	d.want(0, "", "topic", "delete-before", "heat", "--partition", "0", "--offset", "1")
 	d.write("a.sql", view+" WHERE v > 0")
-	const both = "have expired or been deleted, and its sink appends rows"
-	d.want(1, both, "apply", "DIR")
-	d.want(0, both, "apply", "DIR", "--allow-loss")
+	d.want(1, "have expired or been deleted", "apply", "DIR")
+	d.want(0, "have expired or been deleted", "apply", "DIR", "--allow-loss")
 }

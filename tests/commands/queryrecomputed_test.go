@@ -19,7 +19,7 @@ func TestRecomputedResults(t *testing.T) {
 	d.want(0, "7\n8\n", "query", "results", "q")
 	d.want(0, "700\n800\n", "query", "results", "q", "--recomputed")
 	d.want(0, "1 row", "query", "results", "q", "--recomputed", "--offset", "1", "--to", "DIR/rows.csv")
-	if text, err := os.ReadFile(filepath.Join(d.dir, "rows.csv")); err != nil || string(text) != "v\n800\n" {
+	if text, err := os.ReadFile(filepath.Join(d.dir, "rows.csv")); err != nil || string(text) != "v\r\n800\r\n" {
 		t.Errorf("the file has %q, %v", text, err)
 	}
 	d.want(2, "does not go with", "query", "results", "q", "--recomputed", "--follow")

@@ -146,7 +146,7 @@ func TestKafkaSinkTokens(t *testing.T) {
 		p.expectUntouched("inbox")
 		p.Admin.Retry("POST", "/queries", typed+copyToKafka(`,"format":"avro","key":"id","key_format":"avro"`)+`}`)
 		p.awaitWritten("q", 1)
-		p.Admin.Retry("POST", "/queries/q/restart", "")
+		p.Admin.Retry("POST", "/queries/q/restart?allow_loss=1", "")
 		time.Sleep(time.Second)
 		if records := p.committed("out"); len(records) != 2 {
 			t.Errorf("the topic has %d records after a restart, want 2", len(records))
@@ -161,7 +161,7 @@ func TestKafkaSinkIncompatibleRestart(t *testing.T) {
 		p.Admin.Retry("POST", "/queries", spec)
 		p.kafka.Admin.Retry("DELETE", "/subjects/out-value", "")
 		registerAvro(p.kafka, "out-value", `{"name":"id","type":"boolean"}`)
-		p.Admin.Retry("POST", "/queries/q/restart", "")
+		p.Admin.Retry("POST", "/queries/q/restart?allow_loss=1", "")
 		time.Sleep(time.Second)
 		expectAnswer(t, p.Admin.Call("GET", "/queries/q", ""), 200, "the sink has no schema")
 		expectAnswer(t, p.Admin.Call("PUT", "/queries/q?state=rebuild", spec), 200, "not compatible")

@@ -260,7 +260,7 @@ func TestKafkaSinkSeals(t *testing.T) {
 		p.Must(err)
 		p.setTopicConfig("out", "cleanup.policy", "delete") // the records of old have no key
 		p.Must(old.Produce("out", 0, []byte("stale")))
-		p.Admin.Retry("POST", "/queries/q/restart", "")
+		p.Admin.Retry("POST", "/queries/q/restart?allow_loss=1", "")
 		p.awaitWritten("q", 1)
 		if old.End(kgo.TryCommit) == nil {
 			t.Error("the old run has committed")

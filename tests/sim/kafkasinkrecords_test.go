@@ -111,7 +111,7 @@ func TestKafkaSinkKeySchemas(t *testing.T) {
 				}
 				p.Admin.Retry("POST", "/queries/q/pause", "")
 				sql("UPDATE lines SET n = 30 - n")
-				p.Admin.Retry("POST", "/queries/q/restart", "")
+				p.Admin.Retry("POST", "/queries/q/restart?allow_loss=1", "")
 				p.Admin.Retry("POST", "/queries/q/resume", "")
 				p.awaitLiveKeys(framed(id, bodies[1]))
 				expectAnswer(t, p.Admin.Call("GET", "/subjects", ""), 200, "[]")
