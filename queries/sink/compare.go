@@ -124,11 +124,16 @@ func Compare(ctx context.Context, logs output.Reader, old, next *Version, rekeye
 	d.Sweep = &Sweep{
 		logs: logs, most: maxSweptKeys, earlier: appendLogs(nil, old, nil, 0), current: appendLogs(nil, next, nil, 0),
 	}
-	d.Gone, d.Differ, err = d.compare(ctx, comparison{
+	d.Gone, d.Differ, err = d.compare(ctx, ofVersions(old, next, rekeyed))
+	return d, err
+}
+
+// ofVersions returns the comparison for Compare.
+func ofVersions(old, next *Version, rekeyed bool) comparison {
+	return comparison{
 		isCurrent: func(r *SweptRow) bool { return !output.IsWithdrawal(r.LogKey) && next.includes(r) },
 		isEarlier: func(_ *sweptLog, r *SweptRow) bool { return !output.IsWithdrawal(r.LogKey) },
 		mayGo:     old.includes,
 		rekeyed:   rekeyed,
-	})
-	return d, err
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -14,6 +16,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/connectors/sinks/webhook"
 	"leat/internal/feature"
 	"leat/internal/loss"
 	"leat/log"
@@ -407,6 +410,34 @@ func TestDifferenceInASchema(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestDifferenceForAWebhook: the receiver is down during two replacements, and then gets each row once.
+func TestDifferenceForAWebhook(t *testing.T) {
+	t.Parallel()
+	to := &receiver{status: http.StatusServiceUnavailable}
+	server := httptest.NewServer(to)
+	defer server.Close()
+	allowed, err := webhook.ParseReceivers(server.Listener.Addr().String(), "", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, sales)
+		m := startManager(t, b, "one", withWebhooks(b, allowed), func(c *manage.ManagerConfig) { c.Storage = b.Storage() })
+		defer m.stop()
+		sums := salesSums + `,"sink":{"webhook":"` + server.URL + `","batch":1}`
+		m.create(named("q", sums))
+		m.replace(t.Context(), named("q", sums+aboveOne))
+		m.replace(t.Context(), named("q", sums+`,"filter":"v > 5"`))
+		synctest.Wait()
+		to.answer(http.StatusOK)
+		time.Sleep(time.Minute)
+		want := len(m.allResults())
+		if n, s := to.answer(http.StatusOK), m.status("q").Sinks[0]; want != 7 || n != want || s.Written != 7 || s.Lag > 0 {
+			t.Errorf("%d requests for %d results: %+v", n, want, s)
+		}
+	})
 }
 
 // TestNoDifferenceBeforeTheUpgrade: a node of the last release would give the rows after a difference other offsets.
