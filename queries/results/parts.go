@@ -65,7 +65,8 @@ func partsOf(docs bus.DocReader, q *catalogue.Query, of output.Log, withBackfill
 			if err != nil || !d.Done && parts != nil {
 				return parts, err
 			}
-			if id := catalogue.DifferenceID(v.ID); d.From < d.End {
+			id := catalogue.DifferenceID(v.ID)
+			if d.From < d.End {
 				parts = append(parts, Part{Of: v, ID: id, Topic: of.Topic(id), Base: next - d.From, From: d.From, rows: d.End})
 				next += d.End - d.From
 			}

@@ -26,11 +26,13 @@ func versionWith(
 	for i := range rows {
 		id, value := row(i)
 		key, logKey := codecs.AppendKey(codecs.AppendKey(nil, codecs.NullValue()), codecs.IntValue(int64(id))), []byte{0}
-		if last[string(key)] = value; value == "" {
+		last[string(key)] = value
+		if value == "" {
 			logKey = append(logKey, operators.WithdrawnKey)
 			delete(last, string(key))
 		}
-		if block.Add(append(logKey, key...), []byte(value)); block.Count == BatchRows || i == rows-1 {
+		block.Add(append(logKey, key...), []byte(value))
+		if block.Count == BatchRows || i == rows-1 {
 			if err := b.AppendBlock(topic, 0, block); err != nil {
 				t.Fatal(err)
 			}

@@ -108,7 +108,8 @@ func (s RowSet) has(n int64) bool { return s.words[n/64]>>(n%64)&1 != 0 }
 func (s RowSet) add(n int64) { s.words[n/64] |= 1 << (n % 64) }
 
 func (s RowSet) set(n int64, isMember bool) {
-	if s.words[n/64] &^= 1 << (n % 64); isMember {
+	s.words[n/64] &^= 1 << (n % 64)
+	if isMember {
 		s.add(n)
 	}
 }

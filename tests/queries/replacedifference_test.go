@@ -318,7 +318,8 @@ func TestSubscriberGetsTheDifference(t *testing.T) {
 			for err == nil {
 				<-s.Changed(t.Context())
 				err = s.Next(t.Context(), func(c view.Change) error {
-					if rows[string(c.Key)] = string(c.Row); c.Row == nil {
+					rows[string(c.Key)] = string(c.Row)
+					if c.Row == nil {
 						delete(rows, string(c.Key))
 					}
 					return nil

@@ -31,7 +31,8 @@ func (s *Subscription) passReplacement(ctx context.Context, q *catalogue.Query, 
 	}
 	old, next, docs := q.Earlier[at], q.WithEarlier()[at+1], s.views.config.Docs
 	d, _, err := results.LoadDifference(docs, next)
-	if s.awaitsDifference = !d.Done; err != nil || !d.Done {
+	s.awaitsDifference = !d.Done
+	if err != nil || !d.Done {
 		return err
 	}
 	last, _, err := checkpoint.Load(docs, old.Shard, old.ID)
