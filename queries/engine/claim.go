@@ -109,7 +109,7 @@ func (c *claimer) try(ctx context.Context) error {
 			next.Warnings = withWarning(next.Warnings, text)
 		}
 	}
-	c.scope = c.ownScope()
+	c.scope, next.EmptyRound = c.ownScope(), next.HasRound() && *next.Whole == 0
 	if c.catchUp, err = cuts.BeginCatchUp(c.flow.plan, c.flow.topics, &next, c.scope); err != nil {
 		return err
 	}

@@ -141,6 +141,49 @@ func changeDuringHandover(t *testing.T, writer string, at handoverStep, act func
 	m.wantRowsOnce(`{"v":9}`, `{"v":4}`)
 }
 
+// TestHandoverOfEmptyResults: a query without rows is stopped while it catches up after a restart. Its reader must not
+// wait for a first round, because the handover waits for the reader.
+func TestHandoverOfEmptyResults(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const groups = `"source":{"topic":"in"},"group_by":["v"],"aggregate":{"n":"count()"},"emit":"changes",` +
+			`"max_state_bytes":100000`
+		b := querytest.Bus(t, []string{`{"v":3}`})
+		start := func(owner string) *managed {
+			m := startManager(t, b, owner, func(c *manage.ManagerConfig) { c.Moments = b })
+			time.Sleep(5 * time.Second)
+			return m
+		}
+		m := start("one")
+		m.create(named("q", groups+`,"filter":"v > 5"`))
+		m.create(named("reader", `"source":{"query":"q"}`))
+		time.Sleep(5 * time.Second)
+		m.stop()
+		b.Interfere(func(_ int, t bus.Txn) fakebus.Outcome {
+			for _, d := range t.Puts {
+				if text := string(d.Value); strings.Contains(text, `"generation"`) && !strings.Contains(text, `"catch_up"`) {
+					return fakebus.Refused
+				}
+			}
+			return fakebus.Pass
+		})
+		m = start("two")
+		m.must(m.Changes.Pause)
+		m.stop()
+		b.Interfere(nil)
+		m = start("three")
+		defer m.stop()
+		if err := m.redefine("q", named("q", groups)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		m.must(m.Changes.Resume)
+		time.Sleep(5 * time.Second)
+		m.wantSettled()
+		m.wantTable("reader", `{"v":3,"n":1}`)
+	})
+}
+
 func (m *managed) wantSettled() {
 	m.t.Helper()
 	if unsettled, err := m.Changes.Unsettled(); err != nil || len(unsettled) > 0 {

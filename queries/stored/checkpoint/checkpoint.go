@@ -50,6 +50,8 @@ type Checkpoint struct {
 	// state that the inputs had together. It is absent if the query follows no cuts. It never decreases, and it is 0
 	// before the first round has ended.
 	Whole *log.Offset `json:"whole,omitempty"`
+	// EmptyRound means that a round has ended with Whole at 0, before the present job began to catch up.
+	EmptyRound bool `json:"empty_round,omitempty"`
 	// WithoutSource means that the query has Whole although it reads no table of a source, directly or through another
 	// query. Releases up to 0.5 write neither it nor the next three.
 	WithoutSource bool `json:"without_source,omitempty"`

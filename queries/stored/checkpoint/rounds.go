@@ -26,7 +26,9 @@ func (c *Checkpoint) FollowsSource() bool { return c.Whole != nil && !c.WithoutS
 
 // HasRound reports whether the results before Whole show a state of the inputs. Empty results do so only if the first
 // round has ended without any rows.
-func (c *Checkpoint) HasRound() bool { return c.Whole != nil && (*c.Whole > 0 || c.CatchUp == nil) }
+func (c *Checkpoint) HasRound() bool {
+	return c.Whole != nil && (*c.Whole > 0 || c.CatchUp == nil || c.EmptyRound)
+}
 
 // EndsRound reports whether the results before Whole follow from exactly the records that the query has read.
 func (c *Checkpoint) EndsRound() bool {
