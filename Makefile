@@ -229,7 +229,7 @@ oracle:
 	@failed=0; run() { env "$$@" $(LONG_RUN) || failed=1; }; \
 	run LEAT_ORACLE_CASES=$(SEEDS) $(GO) test ./tests/oracle -run '^Test(Oracle|Tables|Over|Patterns|SQL)$$'; \
 	run LEAT_ORACLE_CASES=$$(($(SEEDS) / 4)) $(GO) test ./tests/oracle -run '^TestLogTime$$'; \
-	run LEAT_ORACLE_CASES=$$(($(SEEDS) / 2)) $(GO) test ./tests/oracle -run '^TestEdits(OfGraphs|OfPatterns|OfSQL)?$$'; \
+	run LEAT_ORACLE_CASES=$$(($(SEEDS) / 2)) $(GO) test ./tests/oracle -run '^TestEdits(OfAlarms|OfGraphs|OfPatterns|OfSQL)?$$'; \
 	run LEAT_TRANSACTION_RUNS=$$((5 * $(SEEDS))) $(GO) test ./cluster/transactions -run Simulation; \
 	run LEAT_TPCH_SCALE=$(TPCH) $(GO) test ./examples/tpch; \
 	run LEAT_ORACLE_CASES=$(GRAPHS) $(GO) test ./tests/oracle -run '^TestGraphs$$'; \

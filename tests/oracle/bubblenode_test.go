@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"math/rand/v2"
-	"regexp"
-	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,7 +14,7 @@ import (
 
 	"leat/connectors"
 	"leat/internal/fault"
-	"leat/internal/loss"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
@@ -24,7 +22,7 @@ import (
 	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/querytest/fetchtest"
+	"leat/queries/results"
 	"leat/queries/results/view"
 	"leat/queries/stored/catalogue"
 )
@@ -47,28 +45,29 @@ type bubbleNode struct {
 
 	mu       sync.Mutex
 	luck     *rand.Rand
-	troubles int  // how many writes may still fail
-	killed   bool // no write succeeds until the next start
+	troubles int       // how many writes may still fail
+	killed   bool      // no write succeeds until the next start
+	sabotage *sabotage // nil unless a query is being changed
 }
 
 func startBubbleNode(t *testing.T, c *Case, tally *editTally) *bubbleNode {
 	n := &bubbleNode{t: t, bus: fakebus.New(), s: newSchedule(c), tally: tally, luck: rand.New(rand.NewPCG(c.Seed, 72))}
 	n.s.options.FixedEpochs = false
 	n.sinks = n.bus.Sinks()
-	n.bus.Interfere(func(int, bus.Txn) fakebus.Outcome { return n.judge() })
-	n.sinks.Interfere(func(int) fakebus.Outcome { return n.judge() })
+	n.bus.Interfere(func(_ int, t bus.Txn) fakebus.Outcome { return n.judge(t) })
+	n.sinks.Interfere(func(int) fakebus.Outcome { return n.judge(bus.Txn{}) })
 	n.start()
 	return n
 }
 
-// judge decides the outcome of a write.
-func (n *bubbleNode) judge() fakebus.Outcome {
+// judge decides the outcome of a write. t is empty for that of a sink.
+func (n *bubbleNode) judge(t bus.Txn) fakebus.Outcome {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.killed {
 		return fakebus.Refused
 	}
-	if n.troubles == 0 || n.luck.Float64() >= max(n.s.trouble, 0.05) {
+	if n.sabotage != nil && n.judgeChange(t) || n.troubles == 0 || n.luck.Float64() >= max(n.s.trouble, 0.05) {
 		return fakebus.Pass
 	}
 	n.troubles--
@@ -82,11 +81,14 @@ func (n *bubbleNode) setTroubles(count int) {
 	n.troubles = count
 }
 
-func (n *bubbleNode) restartIfKilled() {
+func (n *bubbleNode) isKilled() bool {
 	n.mu.Lock()
-	killed := n.killed
-	n.mu.Unlock()
-	if killed {
+	defer n.mu.Unlock()
+	return n.killed
+}
+
+func (n *bubbleNode) restartIfKilled() {
+	if n.isKilled() {
 		n.stop()
 		n.start()
 	}
@@ -100,6 +102,7 @@ func (n *bubbleNode) start() {
 	c := manage.ManagerConfig{
 		Topics: n.bus, Docs: n.bus, Moments: n.bus, Values: &n.values, Clock: querytest.BubbleClock{},
 		Sinks: n.sinks, SinkKinds: connectors.SinkKinds(), Owner: fmt.Sprint("node ", n.starts), Options: n.s.options,
+		Storage: n.bus.Storage(),
 	}
 	c.Options.Workers = pick(n.s, 1, 2, 7)
 	if n.s.keyed.copies {
@@ -149,39 +152,14 @@ func (n *bubbleNode) produce(topic string, partition int, records []Record) erro
 	return nil
 }
 
-func (n *bubbleNode) put(_, state string, spec []byte) (err error) {
-	changes, ctx := n.manager.Changes, n.t.Context()
-	switch state {
-	case "":
-		_, _, _, err = changes.Create(ctx, spec)
-	case "keep":
-		_, _, _, err = changes.Edit(ctx, spec)
-	case replaceAnyway:
-		_, _, _, err = changes.Replace(loss.WithConsent(ctx, true), spec)
-	default:
-		_, _, _, err = changes.Replace(ctx, spec)
-	}
+func (n *bubbleNode) expire(topic string, partition, before int) error {
+	return n.bus.Trim(topic, int32(partition), log.Offset(before))
+}
+
+func (n *bubbleNode) create(spec []byte) error {
+	_, _, _, err := n.manager.Changes.Create(n.t.Context(), spec)
 	return refusalOf(fault.CodeOf(err), err)
 }
-
-// refusalOf wraps an error with a code as queryNode.put describes.
-func refusalOf(code string, err error) error {
-	switch code {
-	case "invalid_query":
-		return fmt.Errorf("%w: %w", errRefused, err)
-	case "state_incompatible":
-		return fmt.Errorf("%w: %w", errIncompatible, err)
-	case "rows_lost":
-		if onlySeams.MatchString(err.Error()) {
-			return fmt.Errorf("%w: %w", errSeam, err)
-		}
-	}
-	return err
-}
-
-// onlySeams matches a refusal whose reasons are all that the two specs write their rows at different times.
-var onlySeams = regexp.MustCompile(
-	`lose or repeat rows: ([^;]*, so its results and sinks without a key may [^;]*; )+to replace it anyway`)
 
 func (n *bubbleNode) setPaused(name string, paused bool) error {
 	defer synctest.Wait()
@@ -212,7 +190,16 @@ func (n *bubbleNode) await(check func() error) (err error) {
 			return nil
 		}
 	}
-	return err
+	return fmt.Errorf("%w\n%s", err, n.describe())
+}
+
+// describe returns the state, the progress and the warnings of each query.
+func (n *bubbleNode) describe() (text string) {
+	for _, d := range n.bus.Stored(bus.MetaShard, catalogue.EntryPrefix) {
+		s, err := n.manager.Status.Get(n.t.Context(), strings.TrimPrefix(d.Key, catalogue.EntryPrefix))
+		text += fmt.Sprintf("%s is %s: %+v %q %v\n", s.Name, s.State, s.Rows, s.Warnings, err)
+	}
+	return text
 }
 
 func (n *bubbleNode) status(name string) (queryStatus, error) {
@@ -220,23 +207,33 @@ func (n *bubbleNode) status(name string) (queryStatus, error) {
 	if err != nil {
 		return queryStatus{}, err
 	}
-	if s.State != "running" || s.Rebuild != nil || s.Draining || s.Restoring {
+	if s.State != "running" || s.Rebuild != nil && s.Rebuild.Error == "" || s.Draining || s.Restoring {
 		return queryStatus{}, fmt.Errorf("the query is %s (%s), with the rebuild %+v", s.State, s.Error, s.Rebuild)
 	}
 	n.onDisk = n.onDisk || s.StateSpilled
-	return queryStatus{s.Rows.In, s.Rows.Late, s.Rows.DeadLettered, int(s.ResultsFrom)}, nil
+	return queryStatus{s.Rows.In, s.Rows.Late, s.Rows.DeadLettered, int64(s.ResultsFrom)}, nil
 }
 
 // hasReleased has nothing to check, because await lets the node run until it is idle.
 func (*bubbleNode) hasReleased(string, int64) error { return nil }
 
-func (n *bubbleNode) results(name string) (rows []string, err error) {
+func (n *bubbleNode) results(name string) ([]result, error) { return n.rows(name, output.Results) }
+
+// recomputed returns all rows that the current version of a query has written, also those before it took over.
+func (n *bubbleNode) recomputed(name string) ([]result, error) {
+	return n.rows(name, results.Recomputed)
+}
+
+func (n *bubbleNode) rows(name string, of output.Log) (rows []result, err error) {
 	for next := log.Offset(0); ; {
-		page, err := fetchtest.Results(n.manager.Logs, name, next, 1000)
+		page, err := n.manager.Logs.Rows(name, of, next, 1000, memory.Unmetered)
 		if err != nil || len(page.Rows) == 0 {
 			return rows, err
 		}
-		next, rows = page.Next, append(rows, texts(page.Rows)...)
+		for i, row := range page.Rows {
+			rows = append(rows, result{string(row), parse(output.AppendKeyText(nil, page.Keys[i], false)).key()})
+		}
+		next = page.Next
 	}
 }
 
@@ -261,24 +258,6 @@ func (n *bubbleNode) watermark(name string) (int64, error) {
 		lowest = min(lowest, *p.Watermark)
 	}
 	return lowest, err
-}
-
-// table applies all changes that the current version of a query has written, also those before it took over.
-func (n *bubbleNode) table(name string) ([]string, error) {
-	q, err := catalogue.New(n.bus, n.bus, nil, nil, connectors.SinkKinds()).Find(name)
-	if err != nil {
-		return nil, err
-	}
-	keys, rows, err := readLog(n.bus, output.Results.Topic(q.ID))
-	last := map[string]string{}
-	for i, key := range keys {
-		if isWithdrawal(key) {
-			delete(last, key[:1]+key[2:])
-		} else {
-			last[key] = rows[i]
-		}
-	}
-	return slices.Collect(maps.Values(last)), err
 }
 
 func texts[Row ~[]byte](rows []Row) (list []string) {

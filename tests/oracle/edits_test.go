@@ -1,7 +1,6 @@
 package oracle
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,9 +13,10 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestEdits edits and replaces random queries while they have state, and holds their results, views and sinks against
-// the oracle. Meanwhile nodes are killed, commits fail and state spills. LEAT_ORACLE_CASES says over how many queries,
-// LEAT_SEED which one is the first.
+// TestEdits changes random queries while they have state, and compares their results, views, sinks and readers with the
+// oracle. A change has to be refused if it loses rows, and accepted if nothing suggests that. Meanwhile records expire,
+// nodes are killed, commits fail and state spills. LEAT_ORACLE_CASES says over how many queries, each of which is
+// changed three times, and LEAT_SEED which one is the first.
 func TestEdits(t *testing.T) {
 	t.Parallel()
 	var tally editTally
@@ -31,15 +31,30 @@ func TestEdits(t *testing.T) {
 		}
 		return r.explain(err)
 	})
-	want := []string{"kills", "state on disk", "a refused edit", "other joined fields", "other aggregates under top"}
-	for _, how := range []string{"an edit", "a replacement"} {
-		want = append(want, how+" with a backlog", how+" with a keyed sink", how+" between rows")
+	want := []string{
+		"kills", killedInDifference, "state on disk", "other joined fields", "other aggregates under top",
+		"a refused edit", refusedAtOnce, refusedInCall, refusedAfterCall, "expiry during a replacement",
+		"a refusal for " + expiredRecords, "a refusal for " + recordsLeftOut, "a refusal for " + otherRelease,
+	}
+	for _, how := range []string{keptState, exactEdit, replacement, lossyReplacement} {
+		want = append(want, how, how+" with a reader", how+" between rows")
+	}
+	for _, how := range []string{keptState, replacement} {
+		want = append(want, how+" with a backlog", how+" with a keyed sink")
 	}
 	for _, kind := range editKinds() {
 		want = append(want, kind.name)
 	}
 	tally.check(t, cases, want)
 }
+
+// The kinds of accepted changes.
+const (
+	keptState        = "an edit from now on"
+	exactEdit        = "an exact edit"
+	replacement      = "a replacement"
+	lossyReplacement = "a replacement with allow_loss"
+)
 
 // eachSeedInBubble is like eachCase, but each case is a subtest in virtual time.
 func eachSeedInBubble(t *testing.T, cases uint64, run func(t *testing.T, seed uint64) error) uint64 {
@@ -88,87 +103,38 @@ func (e *editTally) check(t *testing.T, cases uint64, want []string) {
 	}
 }
 
-// queryNode is a node that runs queries.
-type queryNode interface {
-	createTopic(name string, partitions int) error
-	produce(topic string, partition int, records []Record) error
-	// put creates a query if state is "", and otherwise changes it. It returns errRefused for an invalid spec,
-	// errIncompatible if the query cannot keep its state, and errSeam if it needs the state replaceAnyway.
-	put(name, state string, spec []byte) error
-	setPaused(name string, paused bool) error
-	// await calls check until it returns nil, and returns the last error if that takes too long.
-	await(check func() error) error
-	// status returns an error unless the query is running with its latest spec.
-	status(name string) (queryStatus, error)
-	// hasReleased returns an error unless all steps have emitted what a watermark of the results releases.
-	hasReleased(name string, watermark int64) error
-	results(name string) ([]string, error)
-	// view returns the latest row of each group.
-	view(name string) ([]string, error)
-	records(topic string) (keys, values []string, err error)
-}
-
-type queryStatus struct {
-	in, late, dead int64
-	resultsFrom    int // the offset of the first result of the current version
-}
-
-var errIncompatible = errors.New("incompatible")
-
-// errSeam means that a sink could miss or repeat the latest rows. The model knows which rows it gets.
-var errSeam = errors.New("seam")
-
-// replaceAnyway is the state "replace" with the consent to a loss.
-const replaceAnyway = "replace with allow_loss"
-
-// editRounds is the number of parts in which a query gets its records. It is changed between them.
-const editRounds = 4
-
 // editRun feeds and changes one query.
 type editRun struct {
-	c       *Case
-	node    queryNode
-	tally   *editTally
-	random  *generator
-	history *History
+	c          *Case
+	node       queryNode
+	tally      *editTally
+	random     *generator
+	hasReaders bool
 
-	specs  []*Query
-	sinks  []string   // the topics of all specs
-	logs   [][]Record // the records so far
+	history *History // of the current version
+	ledger  ledger
+	specs   []*Query
+	isExact bool // the current version has had no edit with "state=keep"
+
+	sinks  []string               // the topics of all specs
+	logs   [][]Record             // the records so far
+	read   [][]Record             // those that the query has processed
+	first  [2 * maxPartitions]int // the offsets of the oldest records that have not expired
 	rounds int
-	rows   int      // the results so far
-	before int      // the results before the current version took over
 	steps  []string // what has been done
-	// mayRepeat means that the previous version emits changes. After a kill, it writes its open windows again.
-	mayRepeat bool
 }
 
 func newEditRun(c *Case, node queryNode, tally *editTally) *editRun {
+	g := newGenerator(c.Seed, 71, leaves{})
 	return &editRun{
-		c: c, node: node, tally: tally, random: newGenerator(c.Seed, 71, leaves{}), history: NewHistory(c),
-		specs: []*Query{c.Query}, logs: make([][]Record, len(c.Logs)),
+		c: c, node: node, tally: tally, random: g, hasReaders: g.chance(0.4), history: NewHistory(c),
+		specs: []*Query{c.Query}, isExact: true, logs: make([][]Record, len(c.Logs)),
 	}
 }
 
 func (r *editRun) query() *Query { return r.specs[len(r.specs)-1] }
 
 func (r *editRun) isOver() bool { return r.rounds == editRounds }
-
-func (r *editRun) put(state string, q *Query) error {
-	if !slices.Contains(r.sinks, q.Sink) {
-		if err := r.node.createTopic(q.Sink, 1); err != nil {
-			return err
-		}
-		r.sinks = append(r.sinks, q.Sink)
-	}
-	spec := q.JSON()
-	err := r.node.put(q.Name, state, spec)
-	r.steps = append(r.steps, fmt.Sprintf("state=%s: %v\n%s", state, err, spec))
-	if errors.Is(err, errSeam) && state != replaceAnyway {
-		return r.put(replaceAnyway, q)
-	}
-	return err
-}
 
 func (r *editRun) explain(err error) error {
 	if err == nil {
@@ -177,18 +143,43 @@ func (r *editRun) explain(err error) error {
 	return fmt.Errorf("%w\n%s", err, strings.Join(r.steps, "\n"))
 }
 
-// begin creates the query and gives it the first records.
+// begin creates the query and its readers, and gives it the first records.
 func (r *editRun) begin() error {
-	if err := createTopics(r.node, r.c); err != nil {
+	q := r.query()
+	if err := errors.Join(createTopics(r.node, r.c), r.createSink(q)); err != nil {
 		return err
 	}
-	if err := r.put("", r.query()); errors.Is(err, errRefused) {
+	r.steps = append(r.steps, fmt.Sprintf("with readers: %t\n%s", r.hasReaders, q.JSON()))
+	if err := r.node.create(q.JSON()); errors.Is(err, errRefused) {
 		r.rounds = editRounds
 		return nil
 	} else if err != nil {
 		return err
 	}
+	if r.hasReaders {
+		for suffix, steps := range map[string]string{copyReader: "", countReader: countingSteps} {
+			spec := fmt.Appendf(nil, `{"name":%q,"source":{"query":%q}%s}`, q.Name+suffix, q.Name, steps)
+			if err := r.node.create(spec); err != nil {
+				return err
+			}
+		}
+	}
 	return errors.Join(r.feed(), r.compare())
+}
+
+// The suffixes of the names of the readers. One passes on all rows, and the other counts them.
+const (
+	copyReader    = "-copy"
+	countReader   = "-count"
+	countingSteps = `,"aggregate":{"n":"count()"},"emit":"changes","max_state_bytes":1000000000`
+)
+
+func (r *editRun) createSink(q *Query) error {
+	if slices.Contains(r.sinks, q.Sink) {
+		return nil
+	}
+	r.sinks = append(r.sinks, q.Sink)
+	return r.node.createTopic(q.Sink, 1)
 }
 
 func createTopics(node queryNode, c *Case) error {
@@ -210,7 +201,7 @@ func (r *editRun) feed() error {
 	r.rounds++
 	r.logs = slices.Clone(r.logs)
 	for _, p := range r.random.Perm(len(r.logs)) {
-		from, to := len(r.logs[p]), (len(r.c.Logs[p])*r.rounds+editRounds-1)/editRounds
+		from, to := len(r.logs[p]), endOfRound(r.c.Logs[p], r.rounds)
 		_, topic, number := r.c.place(p)
 		if err := r.node.produce(topic, number, r.c.Logs[p][from:to]); err != nil {
 			return err
@@ -221,9 +212,23 @@ func (r *editRun) feed() error {
 	return nil
 }
 
+// expire deletes some of the records of one partition that the query has processed.
+func (r *editRun) expire() error {
+	p := r.random.IntN(len(r.read))
+	r.first[p] = max(r.first[p], 1+r.random.IntN(len(r.read[p])))
+	_, topic, number := r.c.place(p)
+	r.steps = append(r.steps, fmt.Sprintf("%s/%d begins at %d", topic, number, r.first[p]))
+	return r.node.expire(topic, number, r.first[p])
+}
+
 // change changes the query, and gives it the next records. These may arrive while it is paused before the change.
 func (r *editRun) change() error {
-	name, backlog, rows := r.c.Query.Name, r.random.chance(0.3), r.rows
+	name, backlog, rows := r.c.Query.Name, r.random.chance(0.3), len(r.ledger.seen)
+	if r.random.chance(0.1) {
+		if err := r.expire(); err != nil {
+			return err
+		}
+	}
 	if backlog {
 		if err := errors.Join(r.node.setPaused(name, true), r.feed()); err != nil {
 			return err
@@ -246,9 +251,11 @@ func (r *editRun) change() error {
 	}
 	r.tally.add(kinds...)
 	for what, happened := range map[string]bool{
+		"":                   true,
 		" with a backlog":    backlog,
-		" between rows":      rows > 0 && r.rows > rows,
+		" between rows":      rows > 0 && len(r.ledger.seen) > rows,
 		" with a keyed sink": r.query().hasSinkKey(),
+		" with a reader":     r.hasReaders,
 	} {
 		if happened {
 			r.tally.add(how + what)
@@ -257,51 +264,132 @@ func (r *editRun) change() error {
 	return err
 }
 
-// changeSpec tries to keep the state with a random spec. If that is refused, it mostly replaces the query. It says
-// which of the two it has done, and which kinds of edits it has thereby tested.
+// changeSpec sends a random spec. It returns the kind of change, or "" if the old spec keeps running, and the kinds of
+// edits that it has thereby tested.
 func (r *editRun) changeSpec() (how string, kinds []string, err error) {
 	e := r.random.edited(r.specs)
 	r.steps = append(r.steps, strings.Join(e.kinds, ", "))
-	if string(e.q.JSON()) == string(e.old.JSON()) {
-		return "", nil, nil
-	}
-	if r.random.chance(0.85) {
-		switch err := r.put("keep", e.q); {
-		case errors.Is(err, errRefused):
-			return "", nil, nil
-		case err == nil && !e.keepsIdentity:
-			return "", nil, errors.New("the edit has kept a state that means something else")
-		case err == nil:
-			r.specs = append(r.specs, e.q)
-			r.history.Edit(e.q)
-			if e.q.Join != nil && !slices.Equal(e.q.joinedFields(), e.old.joinedFields()) {
-				e.kinds = append(e.kinds, "other joined fields")
-			}
-			if e.q.Top != nil && !slices.Equal(e.q.calls(), e.old.calls()) {
-				e.kinds = append(e.kinds, "other aggregates under top")
-			}
-			return "an edit", e.kinds, nil
-		case !errors.Is(err, errIncompatible) || e.mustKeepState():
-			return "", nil, err
-		}
-		r.tally.add("a refused edit")
-		if r.random.chance(0.15) {
-			return "", nil, nil
-		}
-	}
-	if err := r.put("replace", e.q); errors.Is(err, errRefused) {
-		return "", nil, nil
-	} else if err != nil {
+	if err := r.createSink(e.q); err != nil {
 		return "", nil, err
 	}
-	r.specs, r.before, r.mayRepeat = append(r.specs, e.q.recomputed()), r.rows, e.old.Changes
-	r.history.Replace(r.query())
-	for _, kind := range editKinds() {
-		if kind.changesIdentity && slices.Contains(e.kinds, kind.name) {
-			kinds = append(kinds, kind.name)
+	if string(e.q.JSON()) == string(e.old.JSON()) {
+		return "", nil, r.resend()
+	}
+	r.tally.add("changes")
+	state := pick(r.random, "keep", "keep", "keep", "keep", "", "", "", "", "", "replace")
+	if state == "keep" {
+		how, err = r.keepState(e)
+		if errors.Is(err, errIncompatible) && !e.mustKeepState() || errors.Is(err, errBreaksReader) && r.hasReaders {
+			r.tally.add("a refused edit")
+			state = ""
 		}
 	}
-	return "a replacement", kinds, nil
+	if state != "keep" {
+		how, err = r.recompute(e.q, state)
+	}
+	if errors.Is(err, errRefused) {
+		r.tally.add("an invalid spec")
+		return "", nil, nil
+	}
+	return how, e.kinds, err
+}
+
+func (r *editRun) send(call changeCall, q *Query) (method string, err error) {
+	spec := q.JSON()
+	method, err = r.node.change(q.Name, call, spec)
+	r.steps = append(r.steps, fmt.Sprintf("%v: %s, %v\n%s", call, method, err, spec))
+	return method, err
+}
+
+// resend sends the present spec.
+func (r *editRun) resend() error {
+	method, err := r.send(changeCall{}, r.query())
+	if err == nil && method != unchanged {
+		return errors.New("the same spec has changed the query")
+	}
+	return err
+}
+
+// keepState applies a spec from now on.
+func (r *editRun) keepState(e *editor) (how string, _ error) {
+	if _, err := r.send(changeCall{state: "keep"}, e.q); err != nil {
+		return "", err
+	}
+	if !e.keepsIdentity {
+		return "", errors.New("the edit has kept a state that means something else")
+	}
+	r.specs, r.isExact = append(r.specs, e.q), false
+	r.history.Edit(e.q)
+	if e.q.Join != nil && !slices.Equal(e.q.joinedFields(), e.old.joinedFields()) {
+		e.kinds = append(e.kinds, "other joined fields")
+	}
+	if e.q.Top != nil && !slices.Equal(e.q.calls(), e.old.calls()) {
+		e.kinds = append(e.kinds, "other aggregates under top")
+	}
+	return keptState, nil
+}
+
+// recompute asks for the rows of a fresh run of a spec, and checks the node's decision.
+func (r *editRun) recompute(q *Query, state string) (how string, _ error) {
+	call, first := changeCall{state: state}, r.first
+	if q.Window > 0 && r.random.chance(0.12) {
+		call.meanwhile = r.expire
+	}
+	method, err := r.send(call, q)
+	if r.first != first && method != byEdit {
+		r.tally.add("expiry during a replacement")
+	}
+	switch {
+	case errors.Is(err, errLoss):
+		return r.afterRefusal(q, state)
+	case err != nil:
+		return "", err
+	case method == byEdit && state == "":
+		r.specs = append(r.specs, q)
+		r.history.Edit(q)
+		return exactEdit, nil
+	case method != byReplace:
+		return "", fmt.Errorf("the method is %q", method)
+	}
+	// If records have expired meanwhile, the new version has read them before.
+	for _, loss := range r.lossesOf(q, first) {
+		if loss.Certain {
+			return "", fmt.Errorf("the change was accepted despite %s: %s", loss.Kind, loss.Detail)
+		}
+	}
+	r.takeOver(q, first)
+	return replacement, nil
+}
+
+func (r *editRun) lossesOf(q *Query, first [2 * maxPartitions]int) []Loss {
+	return Replacement{Old: r.history, Spec: q, First: first, Logs: r.c.Logs, HasReaders: r.hasReaders}.Losses()
+}
+
+// afterRefusal confirms the loss for which a spec has been refused. Sometimes it then consents to it.
+func (r *editRun) afterRefusal(q *Query, state string) (how string, _ error) {
+	losses := r.lossesOf(q, r.first)
+	if losses == nil {
+		return "", errors.New("the change was refused, although it loses nothing")
+	}
+	r.tally.add("a refusal for " + losses[0].Kind)
+	if r.random.chance(0.6) {
+		return "", nil
+	}
+	method, err := r.send(changeCall{state: state, allowLoss: true}, q)
+	if err != nil {
+		return "", fmt.Errorf("with consent: %v", err) //nolint:errorlint // no refusal is acceptable here
+	} else if method != byReplace {
+		return "", fmt.Errorf("with consent, the method is %q", method)
+	}
+	r.takeOver(q, r.first)
+	return lossyReplacement, nil
+}
+
+// takeOver replaces the query in the model.
+func (r *editRun) takeOver(q *Query, first [2 * maxPartitions]int) {
+	next := r.history.Replaced(q, first)
+	r.ledger.takeOver(r.history, next)
+	r.history, r.specs, r.isExact = next, append(r.specs, next.c.Query), true
 }
 
 // calls returns the aggregates with their names.
@@ -310,129 +398,4 @@ func (q *Query) calls() (list []string) {
 		list = append(list, a.Name+a.call())
 	}
 	return list
-}
-
-// compare waits until the query has the outcome that the oracle computes.
-func (r *editRun) compare() error {
-	want, q := r.history.Evaluate(r.logs), r.query()
-	r.steps = append(r.steps, fmt.Sprint("the watermarks should be ", r.history.last.reached))
-	return r.node.await(func() error {
-		got, err := r.node.status(q.Name)
-		if err != nil {
-			return err
-		}
-		if w := want.Counts; got.in != w.In || got.late != w.Late || got.dead != w.DeadLettered {
-			return fmt.Errorf("counts: want %+v, got %+v", w, got)
-		}
-		if err := r.compareWatermark(); err != nil {
-			return err
-		}
-		results, err := r.node.results(q.Name)
-		if err != nil {
-			return err
-		}
-		r.rows = len(results)
-		if from := got.resultsFrom; from < r.before || from > r.rows || from > r.before && !r.mayRepeat {
-			return fmt.Errorf("the version begins at result %d of %d, not at %d", from, r.rows, r.before)
-		}
-		if !q.Changes {
-			return cmp.Or(sameSet("row", r.history.Delivered(), results[got.resultsFrom:]),
-				sameSinks(r.node, results, r.sinks...))
-		}
-		view, err := r.node.view(q.Name)
-		if err != nil {
-			return err
-		}
-		if err := sameTable("view", want, view, q.Running); err != nil {
-			return err
-		}
-		if node, ok := r.node.(*bubbleNode); ok {
-			table, err := node.table(q.Name)
-			if err = cmp.Or(err, sameTable("table of changes", want, table, true)); err != nil {
-				return err
-			}
-		}
-		if q.hasSinkKey() {
-			return r.compareKeyedSink(want, view)
-		}
-		return sameSinks(r.node, results, r.sinks...)
-	})
-}
-
-// compareWatermark notices a watermark that has gone back, even if no record happens to fall behind it. It also
-// notices rows that are on their way between two steps.
-func (r *editRun) compareWatermark() error {
-	q, want := r.query(), r.history.last.lowest
-	if !q.hasWatermark() {
-		return nil
-	}
-	node, ok := r.node.(*bubbleNode)
-	if !ok && want == unmoved {
-		return nil
-	} else if !ok {
-		if j := q.Join; j != nil {
-			want = j.progress(want, q.pairsOnArrival(j)).out
-		}
-		return r.node.hasReleased(q.Name, want)
-	}
-	got, err := node.watermark(q.Name)
-	if err == nil && got != want {
-		return fmt.Errorf("the watermark is %d, not %d", got, want)
-	}
-	return err
-}
-
-// sameTable compares the present rows of a query that emits changes. isWhole is false if they lack the earlier windows
-// of each group. A group whose row cannot be computed may still have an older one.
-func sameTable(what string, want *Outcome, got []string, isWhole bool) error {
-	rows, left := slices.Concat(want.Rows, want.Present), slices.Sorted(slices.Values(got))
-	for _, row := range rows {
-		if i, found := slices.BinarySearch(left, row); found {
-			left = slices.Delete(left, i, i+1)
-		} else if isWhole {
-			return fmt.Errorf("the %s lacks %s: %w", what, row, sameSet("row", rows, got))
-		}
-	}
-	if len(left) > len(want.Failed)+want.PresentFailed {
-		return fmt.Errorf("the %s has %d rows too many: %s", what, len(left), left[0])
-	}
-	return nil
-}
-
-// sameSinks checks that the topics together have each result exactly once.
-func sameSinks(node queryNode, results []string, topics ...string) error {
-	var all []string
-	for _, topic := range topics {
-		_, values, err := node.records(topic)
-		if err != nil {
-			return err
-		}
-		all = append(all, values...)
-	}
-	return sameSet("record of the sink", results, all)
-}
-
-// compareKeyedSink checks that the last records of the keys in the sink's topic are the rows of the view. If the row of
-// a group cannot be computed, the view has an outdated one. A sink that came with an edit may lack that row.
-func (r *editRun) compareKeyedSink(want *Outcome, view []string) error {
-	topic := r.query().Sink
-	keys, values, err := r.node.records(topic)
-	if err != nil {
-		return err
-	}
-	last := map[string]string{}
-	for i, key := range keys {
-		last[key] = values[i]
-		if !strings.HasPrefix(values[i], "{") {
-			delete(last, key)
-		}
-	}
-	got := slices.Collect(maps.Values(last))
-	if topic != r.c.Query.Sink {
-		current := slices.Concat(want.Rows, want.Present)
-		view = slices.DeleteFunc(slices.Clone(view), func(row string) bool {
-			return !slices.Contains(current, row) && !slices.Contains(got, row)
-		})
-	}
-	return sameSet("row of the sink", view, got)
 }

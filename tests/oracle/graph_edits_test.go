@@ -1,8 +1,10 @@
 package oracle
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +15,7 @@ import (
 
 // TestEditsOfGraphs edits and replaces queries of several stages, in JSON and in SQL, while they are reading records
 // and nodes are killed. The changes leave the values of the original fields alone. So these have to be as in a run
-// without changes, and the sink has to get each row once.
+// without changes, and the sink has to get each row once. After a replacement, a table has all fields of a fresh run.
 func TestEditsOfGraphs(t *testing.T) {
 	t.Parallel()
 	var tally editTally
@@ -33,7 +35,7 @@ func TestEditsOfGraphs(t *testing.T) {
 	})
 	tally.check(t, cases, []string{
 		"kills", "state on disk", "an edit in JSON", "an edit in SQL", "a replacement in JSON", "a replacement in SQL",
-		"an edit of several stages", "a replacement of several stages",
+		"an edit of several stages", "a replacement of several stages", "a table of a fresh run", killedInDifference,
 	})
 }
 
@@ -49,6 +51,7 @@ type graphEditRun struct {
 	c       *Case // has the topics of g
 	fed     []int // the number of records of each log so far
 	changes int
+	isExact bool     // the current version has had no edit with "state=keep"
 	steps   []string // what has been done
 }
 
@@ -75,7 +78,7 @@ func (r *graphEditRun) run() error {
 	for key, value := range graphValues {
 		r.node.values.Put(graphNamespace, key, value)
 	}
-	if err := errors.Join(createTopics(r.node, r.c), r.put("")); err != nil {
+	if err := r.begin(); err != nil {
 		return err
 	}
 	for round, end := range r.g.Rounds {
@@ -84,18 +87,25 @@ func (r *graphEditRun) run() error {
 			return err
 		}
 		r.node.runFor(time.Duration(pick(r.random, 0, 1, 20, 2000)) * time.Millisecond)
-		if err := r.change(); err != nil {
+		if err := r.change(func() error { return r.feed(logs, 1) }); err != nil {
 			return err
 		}
-		r.node.runFor(time.Duration(pick(r.random, 0, 1, 20)) * time.Millisecond)
-		if err := r.feed(logs, 1); err != nil {
-			return err
+		if err := r.compareFresh(end); err != nil {
+			return fmt.Errorf("after round %d: %w", round, err)
 		}
 		if err := r.node.await(func() error { return r.compare(wants[round]) }); err != nil {
 			return fmt.Errorf("after round %d: %w", round, err)
 		}
 	}
 	return nil
+}
+
+func (r *graphEditRun) begin() error {
+	r.isExact = true
+	if err := createTopics(r.node, r.c); err != nil {
+		return err
+	}
+	return r.node.create(r.nextSpec())
 }
 
 // feed appends a share of the records that the topics lack of the logs.
@@ -112,27 +122,38 @@ func (r *graphEditRun) feed(logs [][]Record, share float64) error {
 	return nil
 }
 
-// put sends the graph with a limit that no earlier spec had, so that a replacement always computes it again.
-func (r *graphEditRun) put(state string) error {
+// nextSpec returns the graph with a limit that no earlier spec had, so that a replacement always computes it again.
+func (r *graphEditRun) nextSpec() []byte {
 	r.changes++
 	spec := fmt.Sprintf(`{"sink":{"topic":"out"},"max_disk_bytes":"%dGiB",%s`, r.changes, r.g.JSON()[1:])
-	err := r.node.put("q", state, []byte(spec))
-	r.steps = append(r.steps, fmt.Sprintf("state=%s: %v\n%s", state, err, spec))
-	return err
+	r.steps = append(r.steps, spec)
+	return []byte(spec)
 }
 
-// change edits the aggregates of a stage. It replaces the query if there are none, and sometimes instead of an edit.
-func (r *graphEditRun) change() error {
-	editable := r.editableStages()
-	how, err := "an edit", errIncompatible
-	if len(editable) > 0 {
-		r.editAggregates(pick(r.random, editable...))
-		if r.random.chance(0.8) {
-			err = r.put("keep")
-		}
+func (r *graphEditRun) put(call changeCall) (method string, err error) {
+	method, err = r.node.change("q", call, r.nextSpec())
+	r.steps = append(r.steps, fmt.Sprintf("%v: %s, %v", call, method, err))
+	if err == nil {
+		r.isExact = method == byReplace || r.isExact && call.state == ""
 	}
-	if errors.Is(err, errIncompatible) {
-		how, err = "a replacement", r.put("replace")
+	return method, err
+}
+
+// change edits the aggregates of a stage, if there are any, and calls meanwhile during the change. It loses no rows.
+func (r *graphEditRun) change(meanwhile func() error) error {
+	call := changeCall{state: "replace", meanwhile: meanwhile}
+	if editable := r.editableStages(); len(editable) > 0 {
+		r.editAggregates(pick(r.random, editable...))
+		call.state = pick(r.random, "keep", "keep", "", "", "replace")
+	}
+	method, err := r.put(call)
+	if errors.Is(err, errIncompatible) && call.state == "keep" {
+		call.state = ""
+		method, err = r.put(call)
+	}
+	how := "an edit"
+	if method == byReplace {
+		how = replacement
 	}
 	r.tally.add(how + " in " + r.language)
 	if len(r.g.stages()) > 1 {
@@ -169,6 +190,31 @@ func (r *graphEditRun) editAggregates(s *Stage) {
 	g.Shuffle(len(s.Aggregates), func(i, j int) { s.Aggregates[i], s.Aggregates[j] = s.Aggregates[j], s.Aggregates[i] })
 }
 
+// compareFresh compares a table with a fresh run of the present graph, unless it has been edited from some time on.
+func (r *graphEditRun) compareFresh(end int64) error {
+	if !r.isExact || r.g.Root.shape() != changing {
+		return nil
+	}
+	r.g.outcomes = nil
+	want := byValue(slices.Concat(r.g.Evaluate(end).Rows...))
+	r.tally.add("a table of a fresh run")
+	return r.node.await(func() error {
+		rows, err := r.node.recomputed("q")
+		if err == nil && !r.hasWindows() { // otherwise the results keep the rows of closed windows
+			err = sameSet("recomputed row", want, byValue(lastRows(rows)))
+			rows, _ = r.node.results("q")
+		}
+		return cmp.Or(err, sameSet("row of a fresh run", want, byValue(lastRows(rows))))
+	})
+}
+
+func (r *graphEditRun) hasWindows() bool {
+	return slices.ContainsFunc(r.g.stages(), func(s *Stage) bool { return s.Window > 0 && !s.Running })
+}
+
+func lastRows(changes []result) []string { return slices.Collect(maps.Values(folded(changes))) }
+
+// compare compares the original fields of the results, and checks that the sink has these.
 func (r *graphEditRun) compare(want []string) error {
 	if _, err := r.node.status("q"); err != nil {
 		return err
@@ -177,13 +223,13 @@ func (r *graphEditRun) compare(want []string) error {
 	if err != nil {
 		return err
 	}
-	rows := results
+	rows := rowsOf(results)
 	if r.g.Root.shape() == changing {
-		if rows, err = r.node.table("q"); err != nil {
-			return err
-		}
+		rows = lastRows(results)
 	}
-	return errors.Join(sameSet("row", want, byValue(withoutSpares(rows))), sameSinks(r.node, results, "out"))
+	written, err := valuesOf(r.node, "out")
+	return errors.Join(err, sameSet("row", want, byValue(withoutSpares(rows))),
+		sameSet("record of the sink", rowsOf(results), written))
 }
 
 func withoutSpares(rows []string) (list []string) {

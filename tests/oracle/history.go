@@ -40,19 +40,30 @@ func (h *History) Edit(q *Query) {
 	h.c.Query, h.edits, h.marks = q, append(h.edits, q), append(h.marks, h.last.reached...)
 }
 
-// Replace computes the state again with another spec. The new version takes over at the watermark of the old one.
-func (h *History) Replace(q *Query) {
-	sameTime, lowest := h.c.Query.hasWatermark() && q.hasWatermark(), h.last.lowest
-	h.c.Query, h.edits, h.specs, h.marks = q, []*Query{q}, map[string][]*Query{}, nil
+// Replaced returns the history of a version that computes the state again with another spec, from the given offsets on.
+// It takes over at the watermark of h, so that closed windows stay closed. In all else it is a fresh run.
+func (h *History) Replaced(q *Query, first [2 * maxPartitions]int) *History {
+	c := h.c
+	c.Query, c.Trimmed = q.recomputed(), first
+	next, lowest := NewHistory(&c), h.last.lowest
+	sameTime := h.c.Query.hasWatermark() && q.hasWatermark()
 	if sameTime {
-		h.ceiling = &lowest
+		next.ceiling = &lowest
 	}
-	h.backfill, h.ceiling = h.Evaluate(h.c.Logs).final(), nil
+	next.backfill, next.ceiling = next.Evaluate(c.Logs).final(), nil
 	if sameTime && lowest != unmoved {
-		for p, log := range h.c.Logs {
-			h.marks = append(h.marks, Mark{p, len(log), lowest})
+		for p, log := range c.Logs {
+			next.marks = append(next.marks, Mark{p, len(log), lowest})
 		}
 	}
+	return next
+}
+
+// Unedited returns the outcome of a version that has had the present spec from its beginning.
+func (h *History) Unedited() *Outcome {
+	c := h.c
+	c.Query = c.Query.recomputed()
+	return Evaluate(&c, h.marks...)
 }
 
 // Delivered returns the final rows of the last Evaluate that the current version has produced after it took over.
@@ -69,6 +80,12 @@ func (h *History) Delivered() []string {
 
 // final returns the rows that no longer change.
 func (o *Outcome) final() []string { return slices.Concat(o.Rows, slices.Concat(o.ByPartition...)) }
+
+// table returns the rows that a reader has.
+func (o *Outcome) table() []string { return append(o.final(), o.Present...) }
+
+// failures returns the number of grouped and joined rows that cannot be computed.
+func (o *Outcome) failures() int { return len(o.Failed) + o.PresentFailed }
 
 // hasWatermark reports whether a step of the query waits for the watermark.
 func (q *Query) hasWatermark() bool {

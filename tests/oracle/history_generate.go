@@ -21,13 +21,49 @@ func GenerateEditable(seed uint64) *Case {
 	if q.Join != nil {
 		q.Join.Start = Start{}
 	}
-	if q.Window > 0 && q.Join == nil && !q.waits() && g.chance(0.25) {
+	if q.Window > 0 && q.Join == nil && !q.waits() && !ranks && g.chance(0.3) {
 		q.Running, q.Session, q.Changes, q.Window = true, true, true, endless
-		q.Every, q.Calendar, q.Top, q.Select, q.Having, q.Lateness = 0, nil, nil, nil, nil, 0
-		q.GroupBy = []*Expr{named(sinkKey, field("k"))}
+		q.Every, q.Calendar, q.Select, q.Having, q.Lateness = 0, nil, nil, nil, 0
+		q.Top = nil
+	}
+	// In a window with changes, the last record of a key need not be the row of the view.
+	if q.Window > 0 && q.Join == nil && q.Top == nil && (q.Window == endless || !q.Changes) && g.chance(0.4) {
+		q.GroupBy, q.Select, q.Having = []*Expr{named(sinkKey, field("k"))}, nil, nil
+	} else if q.Window > 0 && q.Top == nil && g.chance(0.3) {
+		q.Changes = true
 	}
 	q.Changes, q.Sink = q.Changes || q.Window == endless, fmt.Sprint("out", seed)
+	c.stampRounds()
 	return c
+}
+
+// editRounds is the number of parts in which a query gets its records. It is changed between them.
+const editRounds = 4
+
+// endOfRound returns the number of records of a log after some rounds.
+func endOfRound(log []Record, rounds int) int { return (len(log)*rounds + editRounds - 1) / editRounds }
+
+// stampRounds gives the records of each round the latest event time so far as their append time. So log time never goes
+// back, and no record is from the future.
+func (c *Case) stampRounds() {
+	e, now := &evaluation{c: c, q: c.Query}, int64(0)
+	for round := range editRounds {
+		part := func(log []Record) []Record { return log[endOfRound(log, round):endOfRound(log, round+1)] }
+		for p, log := range c.Logs {
+			for _, r := range part(log) {
+				if record, ok := parseRecord(r.Value); ok {
+					if t, ok := e.eventTime(p, record, 0); ok {
+						now = max(now, t)
+					}
+				}
+			}
+		}
+		for _, log := range c.Logs {
+			for i := range part(log) {
+				part(log)[i].AppendMs = now
+			}
+		}
+	}
 }
 
 func (c *Case) isEditable() bool {
@@ -44,33 +80,42 @@ const sinkKey = "sink_key"
 
 func (q *Query) hasSinkKey() bool { return len(q.GroupBy) == 1 && q.GroupBy[0].Text == sinkKey }
 
+// editScope says what a change of a spec affects.
+type editScope int
+
+const (
+	ofOutput   editScope = iota // how the state becomes rows, or where these go
+	ofState                     // what gets into the state
+	ofIdentity                  // what the state means, so that the query cannot keep it
+)
+
 // editKind is a way to change a spec.
 type editKind struct {
-	name string
-	// changesIdentity means that the query cannot keep its state.
-	changesIdentity bool
+	name  string
+	scope editScope
 	// apply changes the spec of an editor. It returns false if the spec has no such part.
 	apply func(*editor) bool
 }
 
 func editKinds() []editKind {
 	return []editKind{
-		{"an added aggregate", false, (*editor).addAggregate},
-		{"a removed aggregate", false, (*editor).removeAggregate},
-		{"an altered aggregate", false, (*editor).alterAggregate},
-		{"a renamed aggregate", false, (*editor).renameAggregate},
-		{"reordered aggregates", false, (*editor).reorderAggregates},
-		{"a renamed key", false, (*editor).renameKey},
-		{"another filter", false, (*editor).changeFilter},
-		{"another filter of a source", false, (*editor).changeWhere},
-		{"another select", false, (*editor).changeSelect},
-		{"another having", false, (*editor).changeHaving},
-		{"another delay", false, (*editor).changeDelay},
-		{"another sink", false, (*editor).changeSink},
-		{"another group key", true, (*editor).changeKey},
-		{"another window, gap or ttl", true, (*editor).changeWindow},
-		{"another emit", true, (*editor).changeEmit},
-		{"another join", true, (*editor).changeJoin},
+		{"a removed aggregate", ofOutput, (*editor).removeAggregate},
+		{"a renamed aggregate", ofOutput, (*editor).renameAggregate},
+		{"reordered aggregates", ofOutput, (*editor).reorderAggregates},
+		{"a renamed key", ofOutput, (*editor).renameKey},
+		{"another select", ofOutput, (*editor).changeSelect},
+		{"another having", ofOutput, (*editor).changeHaving},
+		{"another sink", ofOutput, (*editor).changeSink},
+		{"an added aggregate", ofState, (*editor).addAggregate},
+		{"a failing aggregate", ofState, (*editor).addFailingAggregate},
+		{"an altered aggregate", ofState, (*editor).alterAggregate},
+		{"another filter", ofState, (*editor).changeFilter},
+		{"another filter of a source", ofState, (*editor).changeWhere},
+		{"another delay", ofState, (*editor).changeDelay},
+		{"another group key", ofIdentity, (*editor).changeKey},
+		{"another window, gap or ttl", ofIdentity, (*editor).changeWindow},
+		{"another emit", ofIdentity, (*editor).changeEmit},
+		{"another join", ofIdentity, (*editor).changeJoin},
 	}
 }
 
@@ -81,7 +126,7 @@ type editor struct {
 	number int         // of the edit, from 1
 	names  int         // counts the names that it has made up
 	former []Aggregate // of all earlier specs, which may return
-	// keepsIdentity is false if one of the edits has editKind.changesIdentity.
+	// keepsIdentity is false if the state of old would mean something else to q.
 	keepsIdentity bool
 	kinds         []string
 }
@@ -98,29 +143,49 @@ func (g *generator) edited(specs []*Query) *editor {
 	if old.Join != nil {
 		e.q.Join = new(*old.Join)
 	}
-	if g.chance(0.3) {
-		e.applySome(1, true)
+	count := 1 + g.IntN(3)
+	switch {
+	case old.Window == endless && g.chance(0.4): // such edits may be exact
+		e.applySome(count, ofOutput)
+	case g.chance(0.3), old.Window > 0 && old.Window != endless && old.Join == nil && g.chance(0.3):
+		e.applySome(1, ofIdentity)
 		e.keepsIdentity = len(e.kinds) == 0
+		e.applySome(count-len(e.kinds), ofOutput, ofState)
+	default:
+		e.applySome(count, ofOutput, ofState)
 	}
-	e.applySome(1+g.IntN(3)-len(e.kinds), false)
 	for i := range e.q.Aggregates {
 		a := &e.q.Aggregates[i]
 		a.Edit = e.number
 		if at := slices.IndexFunc(old.Aggregates, func(b Aggregate) bool { return b.call() == a.call() }); at >= 0 {
 			a.Edit = old.Aggregates[at].Edit
 		}
+		if a.Edit == e.number && e.redefines(*a) {
+			e.keepsIdentity = false
+		}
+	}
+	if j := old.Join; j != nil && (differ(old.Where, e.q.Where) || differ(j.Where, e.q.Join.Where)) {
+		e.keepsIdentity = false
 	}
 	e.q.setZone()
 	e.restartWindows()
 	return e
 }
 
+func differ(a, b *Expr) bool { return (a == nil) != (b == nil) || a != nil && a.String() != b.String() }
+
+// redefines reports whether a is a running aggregate whose name had another call.
+func (e *editor) redefines(a Aggregate) bool {
+	hadOtherCall := func(b Aggregate) bool { return b.Name == a.Name && b.call() != a.call() }
+	return e.q.Running && slices.ContainsFunc(e.old.Aggregates, hadOtherCall)
+}
+
 // applySome applies at most count edits of different kinds.
-func (e *editor) applySome(count int, changesIdentity bool) {
+func (e *editor) applySome(count int, scopes ...editScope) {
 	kinds := editKinds()
 	for _, i := range e.Perm(len(kinds)) {
 		e.leaf = e.q.leaves()
-		if kind := kinds[i]; count > 0 && kind.changesIdentity == changesIdentity && kind.apply(e) {
+		if kind := kinds[i]; count > 0 && slices.Contains(scopes, kind.scope) && kind.apply(e) {
 			e.kinds = append(e.kinds, kind.name)
 			count--
 		}
@@ -136,7 +201,7 @@ func (e *editor) mustKeepState() bool {
 	}
 	storesRows := q.Join != nil || q.waits()
 	leavesKeys := q.hasSinkKey() && q.Sink != e.old.Sink // it may still have to delete some
-	return e.keepsIdentity && !storesRows && !leavesKeys
+	return e.keepsIdentity && !storesRows && !leavesKeys && !slices.ContainsFunc(q.Aggregates, e.redefines)
 }
 
 func (e *editor) newName(prefix string) string {
@@ -171,11 +236,21 @@ func (e *editor) someAggregate(name string) Aggregate {
 }
 
 func (e *editor) addAggregate() bool {
-	q := e.q
-	if q.Window == 0 {
-		return false
+	return e.q.Window > 0 && e.add(e.someAggregate(e.newName("added")))
+}
+
+// addFailingAggregate adds an aggregate that divides by zero for about one record in forty.
+func (e *editor) addFailingAggregate() bool {
+	number := field("a")
+	if e.q.Join != nil {
+		number = number.of("left")
 	}
-	a := e.someAggregate(e.newName("added"))
+	quotient := op("/", lit(ofInt(6)), op("-", number, lit(ofInt(e.Int64N(30)))))
+	return e.q.Window > 0 && e.add(Aggregate{Name: e.newName("failing"), Fn: "max", Arg: quotient})
+}
+
+func (e *editor) add(a Aggregate) bool {
+	q := e.q
 	q.Aggregates = slices.Insert(q.Aggregates, e.IntN(len(q.Aggregates)+1), a)
 	if q.Select != nil {
 		q.Select = append(q.Select, Member{a.Name, groupedField(a.Name)})
@@ -424,7 +499,7 @@ func (e *editor) changeWindow() bool {
 
 func (e *editor) changeEmit() bool {
 	q := e.q
-	if q.Window == 0 || q.Window == endless || q.Top != nil || q.Join != nil {
+	if q.Window == 0 || q.Window == endless || q.Top != nil || q.Join != nil || q.hasSinkKey() {
 		return false
 	}
 	q.Changes = !q.Changes

@@ -45,7 +45,31 @@ type Outcome struct {
 	// rows that failed.
 	Present       []string
 	PresentFailed int
+	// Groups has the grouped rows of Rows and Present, and those that failed, in order.
+	Groups []GroupRow
 }
+
+// GroupRow is the row of a group in one window.
+type GroupRow struct {
+	Row  string // "" = it cannot be computed
+	Open bool   // its window has not closed
+
+	start *int64 // of the window; nil for a running group
+	keys  []value
+}
+
+// Group identifies the group, in all its windows.
+func (g GroupRow) Group() string { return arrayKey(g.keys) }
+
+// Key identifies the row. It is the key of the member _key with which the results mark a change.
+func (g GroupRow) Key() string {
+	if g.start == nil {
+		return g.Group()
+	}
+	return arrayKey(append([]value{ofInt(*g.start)}, g.keys...))
+}
+
+func arrayKey(list []value) string { return value{kind: array, in: &container{list: list}}.key() }
 
 // Counts count rows. In = Used + Filtered + Late + DeadLettered.
 type Counts struct {
@@ -135,6 +159,10 @@ func evaluate(c *Case, marks []Mark, past *History) *evaluation {
 			maps.DeleteFunc(e.windows[end], func(_ string, g *group) bool { return g.replaced })
 			e.close(end)
 			out.Present, out.PresentFailed = append(out.Present, e.out.Rows...), out.PresentFailed+len(e.out.Failed)
+			for _, g := range e.out.Groups {
+				g.Open = true
+				out.Groups = append(out.Groups, g)
+			}
 			e.out = out
 		}
 	}
@@ -571,12 +599,19 @@ func (e *evaluation) put(g *group, grouped row, row, operator string) {
 			operator = "select"
 		}
 	}
+	isCurrent, keyed := !g.replaced || !e.q.Changes, GroupRow{keys: g.keys}
 	switch {
 	case operator != "":
 		e.out.Counts.FailedPanes++
 		e.out.Failed = append(e.out.Failed, operator+" "+base64.StdEncoding.EncodeToString([]byte(row)))
-	case !g.replaced || !e.q.Changes:
+	case isCurrent:
 		e.out.Counts.Out++
-		e.out.Rows = append(e.out.Rows, row)
+		e.out.Rows, keyed.Row = append(e.out.Rows, row), row
+	}
+	if !e.q.Running {
+		keyed.start = new(e.q.instant(g.start))
+	}
+	if isCurrent {
+		e.out.Groups = append(e.out.Groups, keyed)
 	}
 }

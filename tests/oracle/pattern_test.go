@@ -84,13 +84,13 @@ func (r *graphEditRun) runWithEditOfPattern() error {
 		return r.node.await(func() error { return r.compare(want) })
 	}
 	first, last, s := r.g.Rounds[0], r.g.Rounds[1], patternStage(r.g)
-	if err := errors.Join(createTopics(r.node, r.c), r.put(""), round(first)); err != nil {
+	if err := errors.Join(r.begin(), round(first)); err != nil {
 		return fmt.Errorf("before the edit: %w", err)
 	}
 	unedited := rowsAt(last)
 	s.Pattern = r.random.editPattern(s.Pattern, r.g.Evaluate(first).stages[s].watermark)
 	r.g.outcomes, r.g.unlimited = nil, true
-	if err := r.put("keep"); mixesSpecs(err) {
+	if _, err := r.put(changeCall{state: "keep"}); mixesSpecs(err) {
 		return nil
 	} else if err != nil {
 		return err

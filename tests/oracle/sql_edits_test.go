@@ -13,8 +13,8 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestEditsOfSQL adds, removes, renames and reorders the aggregates of statements, and changes their HAVING. Each edit
-// has to keep the state, and all values are compared with a model. Meanwhile nodes are killed and state spills.
+// TestEditsOfSQL adds, removes, renames and reorders the aggregates of statements, and changes their HAVING. No change
+// may be refused, and all values are compared with a model. Meanwhile nodes are killed and state spills.
 func TestEditsOfSQL(t *testing.T) {
 	t.Parallel()
 	var tally editTally
@@ -28,9 +28,10 @@ func TestEditsOfSQL(t *testing.T) {
 			err = r.change()
 		}
 		tally.add(r.form.name)
+		tally.add(r.methods...)
 		return r.explain(err)
 	})
-	want := []string{"kills", "state on disk"}
+	want := []string{"kills", "state on disk", killedInDifference, keptState, exactEdit, replacement}
 	for _, f := range forms {
 		want = append(want, f.name)
 	}
@@ -88,6 +89,8 @@ type sqlEditRun struct {
 	ends   []int64  // by round, the watermark after it
 	closed []string // the rows of the windows that have closed
 	steps  []string // what has been done
+
+	methods []string // the kinds of the changes so far
 }
 
 func newSQLEditRun(seed uint64, form editedForm, node queryNode) *sqlEditRun {
@@ -120,7 +123,7 @@ func (r *sqlEditRun) begin() error {
 		}
 	}
 	r.editStatement()
-	if err := r.put(""); err != nil {
+	if err := r.node.create(r.spec()); err != nil {
 		return err
 	}
 	return errors.Join(r.feed(), r.compare())
@@ -128,7 +131,7 @@ func (r *sqlEditRun) begin() error {
 
 func (r *sqlEditRun) change() error {
 	r.editStatement()
-	if err := r.put("keep"); err != nil {
+	if err := r.put(changeCall{state: pick(r.random, "keep", "")}); err != nil {
 		return err
 	}
 	if err := r.compare(); err != nil {
@@ -192,7 +195,28 @@ func (r *sqlEditRun) statement() string {
 	return "SELECT " + list + " FROM " + from + rest
 }
 
-func (r *sqlEditRun) put(state string) error {
+// put sends the statement. Unless the call says that it applies from now on, its new aggregates get all rows.
+func (r *sqlEditRun) put(call changeCall) error {
+	method, err := r.node.change(r.name, call, r.spec())
+	r.steps = append(r.steps, fmt.Sprintf("%v: %s, %v", call, method, err))
+	switch {
+	case err != nil || method == unchanged:
+	case call.state == "keep":
+		r.methods = append(r.methods, keptState)
+	case method == byReplace:
+		r.methods = append(r.methods, replacement)
+		for i := range r.calls {
+			r.calls[i].since, r.calls[i].fieldSince = 0, 0
+		}
+	case slices.ContainsFunc(r.calls, func(c editedCall) bool { return c.since == len(r.ends) }):
+		return errors.New("the node has chosen an edit for a new aggregate")
+	default:
+		r.methods = append(r.methods, exactEdit)
+	}
+	return err
+}
+
+func (r *sqlEditRun) spec() []byte {
 	var tables []string
 	for _, table := range r.tables() {
 		tables = append(tables, fmt.Sprintf(`%q:{"topic":%q,"event_time":"t",`+
@@ -200,8 +224,8 @@ func (r *sqlEditRun) put(state string) error {
 	}
 	spec := fmt.Sprintf(`{"name":%q,"sql":%q,"tables":{%s},%s}`, r.name, r.statement(), strings.Join(tables, ","),
 		r.limits)
-	r.steps = append(r.steps, fmt.Sprintf("state=%s: %s", state, r.statement()))
-	return r.node.put(r.name, state, []byte(spec))
+	r.steps = append(r.steps, r.statement())
+	return []byte(spec)
 }
 
 // feed appends the records of the next round, one for each millisecond and table.
@@ -312,11 +336,11 @@ func (c editedCall) over(rows []editedRow, isWindow bool) string {
 
 // compare waits until the query has read and released all that it can, and has the rows of the model.
 func (r *sqlEditRun) compare() error {
-	want, read := r.closed, r.node.results
+	want := r.closed
 	if r.form.joins {
-		want, read = r.grouped(r.pairs()), r.node.view
+		want = r.grouped(r.pairs())
 	} else if !r.form.hasWindows {
-		want, read = r.grouped(r.sides[0]), r.node.view
+		want = r.grouped(r.sides[0])
 	}
 	return r.node.await(func() error {
 		s, err := r.node.status(r.name)
@@ -326,7 +350,19 @@ func (r *sqlEditRun) compare() error {
 		if err = cmp.Or(err, r.node.hasReleased(r.name, r.ends[len(r.ends)-1])); err != nil {
 			return err
 		}
-		got, err := read(r.name)
-		return cmp.Or(err, sameSet("row", want, got))
+		return r.compareRows(want)
 	})
+}
+
+// compareRows compares the results of windows. Of other groups, it compares the view and the last result of each key.
+func (r *sqlEditRun) compareRows(want []string) error {
+	results, err := r.node.results(r.name)
+	if err != nil || r.form.hasWindows {
+		return cmp.Or(err, sameSet("result", want, rowsOf(results)))
+	}
+	view, err := r.node.view(r.name)
+	if _, hasKeys := r.node.(*bubbleNode); hasKeys && err == nil {
+		err = sameSet("last result", want, lastRows(results))
+	}
+	return cmp.Or(err, sameSet("row", want, view))
 }

@@ -66,7 +66,7 @@ func TestEditsAfterAnUpgrade(t *testing.T) {
 		process.Kill()
 		program, step = nodetest.Tested, changeAfterKill
 	}
-	tally.check(t, cases, []string{"an added aggregate", "an edit between rows", "a replacement between rows"})
+	tally.check(t, cases, []string{"an added aggregate", keptState + " between rows", replacement + " between rows"})
 }
 
 // changingRun is a query that is changed between rounds of records.
@@ -145,23 +145,55 @@ func (n *processNode) produce(topic string, partition int, records []Record) err
 	return err
 }
 
-func (n *processNode) put(name, state string, spec []byte) (err error) {
+func (n *processNode) expire(topic string, partition, before int) error {
+	_, err := n.DeleteBefore(n.ctx, topic, partition, int64(before))
+	return err
+}
+
+func (n *processNode) create(spec []byte) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
-	switch state {
-	case "":
-		_, err = n.Queries().Create(n.ctx, spec)
-	case "keep":
-		_, err = n.Queries().Edit(n.ctx, name, spec)
-	case replaceAnyway:
-		_, err = n.Queries().AllowingLoss().Replace(n.ctx, name, spec)
-	default:
-		_, err = n.Queries().Replace(n.ctx, name, spec)
-	}
-	if answer := new(client.Error); errors.As(err, &answer) {
+	_, err := n.Queries().Create(n.ctx, spec)
+	return refusalIn(err)
+}
+
+func refusalIn(err error) error {
+	if answer, ok := errors.AsType[*client.Error](err); ok {
 		return refusalOf(answer.Code, err)
 	}
 	return err
+}
+
+// change sends the call until its replacement has ended, because that is how a late refusal gets its code.
+func (n *processNode) change(name string, call changeCall, spec []byte) (method string, err error) {
+	done, err := n.send(name, call, spec)
+	method = done.Method
+	for start := time.Now(); err == nil && done.Rebuilding != nil && *done.Rebuilding; {
+		if time.Since(start) > testenv.Patience {
+			return "", errors.New("the replacement neither takes over nor fails")
+		}
+		done, err = n.send(name, call, spec)
+	}
+	if err == nil && call.meanwhile != nil {
+		err = call.meanwhile()
+	}
+	return method, refusalIn(err)
+}
+
+func (n *processNode) send(name string, call changeCall, spec []byte) (client.Accepted, error) {
+	n.changing.Lock()
+	defer n.changing.Unlock()
+	queries := n.Queries()
+	if call.allowLoss {
+		queries = queries.AllowingLoss()
+	}
+	switch call.state {
+	case "keep":
+		return queries.Edit(n.ctx, name, spec)
+	case "replace":
+		return queries.Replace(n.ctx, name, spec)
+	}
+	return queries.Change(n.ctx, name, spec)
 }
 
 func (n *processNode) setPaused(name string, paused bool) (err error) {
@@ -198,19 +230,22 @@ func (n *processNode) hasReleased(name string, watermark int64) error {
 
 func (n *processNode) status(name string) (queryStatus, error) {
 	q, err := n.Queries().Get(n.ctx, name)
-	if err == nil && (q.State != "running" || q.Rebuild != nil || q.Restoring) {
+	if err == nil && (q.State != "running" || q.Rebuild != nil && q.Rebuild.Error == nil || q.Restoring) {
 		err = fmt.Errorf("the query is %s (%v), with the rebuild %+v", q.State, q.Error, q.Rebuild)
 	}
-	return queryStatus{q.Rows.In, q.Rows.Late, q.Rows.Dead, int(q.ResultsFrom)}, err
+	return queryStatus{q.Rows.In, q.Rows.Late, q.Rows.Dead, q.ResultsFrom}, err
 }
 
-func (n *processNode) results(name string) (rows []string, err error) {
+func (n *processNode) results(name string) (rows []result, err error) {
 	for next := int64(0); ; {
 		page, err := n.Queries().Rows(n.ctx, name, client.Results, next, 1000)
 		if err != nil || len(page.Rows) == 0 {
 			return rows, err
 		}
-		next, rows = page.Next, append(rows, texts(page.Rows)...)
+		for _, row := range page.Rows {
+			rows = append(rows, result{row: string(row)})
+		}
+		next = page.Next
 	}
 }
 
