@@ -223,7 +223,9 @@ func (r *editRun) compareKeyedSink(want *Outcome, view []string) error {
 			delete(last, key)
 		}
 	}
-	got := slices.Collect(maps.Values(last))
+	got := slices.DeleteFunc(slices.Collect(maps.Values(last)), func(row string) bool {
+		return slices.Contains(r.leftovers, row) && !slices.Contains(view, row)
+	})
 	if topic != r.c.Query.Sink {
 		current := want.table()
 		view = slices.DeleteFunc(slices.Clone(view), func(row string) bool {

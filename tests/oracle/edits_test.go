@@ -32,20 +32,21 @@ func TestEdits(t *testing.T) {
 		return r.explain(err)
 	})
 	want := []string{
-		"kills", killedInDifference, "state on disk", "other joined fields", "other aggregates under top",
-		"a refused edit", refusedAtOnce, refusedInCall, refusedAfterCall, "expiry during a replacement",
+		"kills", killedInDifference, "state on disk", "expiry during a replacement", exactEdit, lossyReplacement,
+		"a refused edit", refusedAtOnce, refusedInCall, refusedAfterCall,
 		"a refusal for " + expiredRecords, "a refusal for " + recordsLeftOut, "a refusal for " + otherRelease,
 	}
-	for _, how := range []string{keptState, exactEdit, replacement, lossyReplacement} {
-		want = append(want, how, how+" with a reader", how+" between rows")
-	}
 	for _, how := range []string{keptState, replacement} {
-		want = append(want, how+" with a backlog", how+" with a keyed sink")
+		want = append(want, how+" with a backlog", how+" with a keyed sink", how+" with a reader", how+" between rows")
 	}
 	for _, kind := range editKinds() {
 		want = append(want, kind.name)
 	}
 	tally.check(t, cases, want)
+	tally.require(t, cases/200, []string{ // about one query in thirty has each of these
+		"other joined fields", "other aggregates under top", exactEdit + " with a reader", exactEdit + " between rows",
+		lossyReplacement + " between rows",
+	})
 }
 
 // The kinds of accepted changes.
@@ -96,9 +97,15 @@ func (e *editTally) check(t *testing.T, cases uint64, want []string) {
 		counts = append(counts, fmt.Sprint(name, ": ", e.counts[name]))
 	}
 	t.Logf("summary: %s: %d queries; %s", t.Name(), cases, strings.Join(counts, "; "))
+	e.require(t, cases/50, want)
+}
+
+// require fails unless each of the wanted things has happened at least so many times.
+func (e *editTally) require(t *testing.T, times uint64, want []string) {
+	t.Helper()
 	for _, name := range want {
-		if !t.Failed() && e.counts[name] < cases/50 {
-			t.Errorf("%d queries have had %s only %d times", cases, name, e.counts[name])
+		if !t.Failed() && e.counts[name] < times {
+			t.Errorf("the queries have had %s only %d of %d times", name, e.counts[name], times)
 		}
 	}
 }
@@ -115,6 +122,8 @@ type editRun struct {
 	ledger  ledger
 	specs   []*Query
 	isExact bool // the current version has had no edit with "state=keep"
+	// leftovers are the rows of closed windows that a sink with a key may keep, because records have expired.
+	leftovers []string
 
 	sinks  []string               // the topics of all specs
 	logs   [][]Record             // the records so far
@@ -388,6 +397,9 @@ func (r *editRun) afterRefusal(q *Query, state string) (how string, _ error) {
 // takeOver replaces the query in the model.
 func (r *editRun) takeOver(q *Query, first [2 * maxPartitions]int) {
 	next := r.history.Replaced(q, first)
+	if first != r.history.c.Trimmed && !r.query().Changes {
+		r.leftovers = append(r.leftovers, r.history.last.out.Rows...)
+	}
 	r.ledger.takeOver(r.history, next)
 	r.history, r.specs, r.isExact = next, append(r.specs, next.c.Query), true
 }
