@@ -13,8 +13,8 @@ import (
 )
 
 // Rebuilding returns the named queries that have not yet switched to their new version, in dependency order. It ignores
-// paused and deleted queries. If a rebuild has failed, the error has the SQLSTATE ObjectNotInPrerequisiteState.
-// If a replacement has been refused, it is the Conflict "rows_lost".
+// deleted queries, and those that wait to be resumed. If a rebuild has failed, the error has the SQLSTATE
+// ObjectNotInPrerequisiteState. If a replacement has been refused, it is the Conflict "rows_lost".
 func (s *Service) Rebuilding(names []string) (pending []string, _ error) {
 	list, err := s.inDependencyOrder(names)
 	if err != nil {
@@ -23,7 +23,7 @@ func (s *Service) Rebuilding(names []string) (pending []string, _ error) {
 	// Check the queries in dependency order, to avoid a race. If an upstream query switches to its new version during the
 	// loop, either it or its downstream query is still reported as pending.
 	for _, q := range list {
-		if q, err = s.catalogue.Find(q.Name); fault.KindOf(err) == fault.NotFound || err == nil && q.Paused {
+		if q, err = s.catalogue.Find(q.Name); fault.KindOf(err) == fault.NotFound || err == nil && awaitsResume(q) {
 			continue
 		} else if err != nil {
 			return nil, err
@@ -45,6 +45,11 @@ func (s *Service) Rebuilding(names []string) (pending []string, _ error) {
 		}
 	}
 	return pending, nil
+}
+
+// awaitsResume reports whether q is paused, and has no replacement that runs or has been refused during the pause.
+func awaitsResume(q *catalogue.Query) bool {
+	return q.Paused && q.Refusal == nil && (q.Rebuild == nil || !q.Rebuild.RunsWhilePaused())
 }
 
 // WithWriters returns name, followed by the names of all queries that the named query reads, directly or indirectly.
