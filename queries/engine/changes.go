@@ -44,6 +44,8 @@ type changes struct {
 	now     eventtime.NowKeeper
 	pending bool      // the operators have consumed rows, or now() has made one due, since the last emission
 	last    time.Time // time at which changes were last emitted
+	// restored means that no emission has been complete since the operators were built.
+	restored bool
 	// partial is the value for Checkpoint.PartlyEmitted. It lasts until an emission is complete.
 	partial bool
 	// backoff is the minimum interval between emissions. If an emission has to read whole groups from disk, the backoff
@@ -55,6 +57,7 @@ type changes struct {
 // whether it read all spilled values of a group.
 func (c *changes) noteEmitted(began time.Time, rescanned bool) {
 	c.pending, c.partial, c.last, c.backoff = false, false, c.clock.Now(), 0
+	c.restored = false
 	if rescanned && !c.plan.FollowsCuts() { // with cuts, no backoff: readers wait for each cut's changes
 		c.backoff = c.last.Sub(began)
 	}
@@ -62,6 +65,9 @@ func (c *changes) noteEmitted(began time.Time, rescanned bool) {
 
 // held reports whether there may be changes that have not been emitted.
 func (c *changes) held() bool { return c.plan.Changes && c.pending }
+
+// hasRewritten reports whether the job has emitted all rows that an edit may have changed.
+func (c *changes) hasRewritten() bool { return !c.plan.Changes || !c.restored }
 
 // mayEmit reports whether the inputs are at offsets at which changes may be emitted.
 func (c *changes) mayEmit() bool { return c.catchUp.IsConsistent() && !c.handover.holdsChanges() }

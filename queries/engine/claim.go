@@ -45,6 +45,7 @@ type claimer struct {
 	finder     *moments.Finder
 	origin     json.RawMessage        // what the plan was compiled from, see Config.Origin
 	rebuilds   *checkpoint.Checkpoint // see Config.Rebuilds
+	edit       uint64                 // see Config.RewriteEdit
 	skips      bool                   // skip records that were deleted unread
 	once       bool                   // the topics may drop records once they are read
 	transient  bool                   // no job continues from this job's checkpoints
@@ -119,6 +120,7 @@ func (c *claimer) try(ctx context.Context) error {
 	if err := c.setRounds(&next, c.scope); err != nil {
 		return err
 	}
+	next.BeginRewrite(c.edit)
 	next.Generation++
 	next.Owner, next.CatchUp, next.Halted = c.store.Owner, c.catchUp.Saved(), false
 	return c.store.Commit(ctx, next, bus.Txn{})

@@ -79,6 +79,8 @@ type Config struct {
 	ReadOnce bool
 	// HoldCopy returns the local copy of the query's keyed log. If it is nil, all state has to fit in memory.
 	HoldCopy func() Copy
+	// RewriteEdit identifies the last edit that has changed the rows of the view, see checkpoint.Rewrite.
+	RewriteEdit uint64
 	// Origin is a JSON value from which the caller can compile Plan again, see Job.SaveDeferred.
 	Origin json.RawMessage
 	// Transient is true if no job will resume from this job's checkpoints. Keyed state is then not written.

@@ -91,7 +91,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.epoch = epochoutput.NewOutput(saved.Rows, j.flow.graph.Steps(), j.plan.IsOnce())
 	j.buffers.drained = j.flow.newOutputBuffer(j.flow.graph)
 	j.watermarks.reset()
-	j.changes.pending, j.changes.partial = true, j.store.Saved.PartlyEmitted
+	j.changes.pending, j.changes.restored, j.changes.partial = true, true, j.store.Saved.PartlyEmitted
 	return nil
 }
 

@@ -44,7 +44,7 @@ func (j *Job) rest(ctx context.Context) error {
 		!j.options.FixedEpochs && !j.epoch.Extended && j.state.Limits.StateBytes() != j.store.Saved.StateBytes,
 		!j.options.FixedEpochs && j.downstream.LackWatermark(j.progress.advanced, j.store.LastEpoch()),
 		j.state.NeedsCommit(j.progress.isBehind()), j.warnings.areStale(j.store.Saved.Warnings),
-		j.needsEmittedCommit(), j.alignment.needsCommit(),
+		j.needsEmittedCommit(), j.alignment.needsCommit(), j.store.Saved.Rewrite.Pending && j.changes.hasRewritten(),
 		j.catchUp.EndedAfter(&j.store.Saved), logTime.Follows && logTime != j.store.Saved.LogTime:
 		return j.commits.commit(ctx, false)
 	case j.quiet.needsCommit():

@@ -52,6 +52,9 @@ func (s *sealer) seal(markers []*checkpoint.IdleMarker, completed bool) (next ch
 		next.CatchUp = nil
 	}
 	s.alignment.rounds.Commit(s.alignment.emission(), &next)
+	if s.changes.hasRewritten() {
+		next.EndRewrite()
+	}
 	return next, nil
 }
 

@@ -90,7 +90,7 @@ func (j *Job) connectCommits(c *Config) {
 	j.claimer = claimer{
 		flow: &j.flow, store: j.store, topicWatch: &j.topicWatch, eventTime: j.eventTime, finder: c.Moments,
 		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, handover: &j.handover,
-		rebuilds: c.Rebuilds,
+		rebuilds: c.Rebuilds, edit: c.RewriteEdit,
 	}
 	j.sealer = sealer{
 		flow: &j.flow, epoch: &j.epoch, store: j.store, limits: &j.state.Limits, catchUp: &j.catchUp,

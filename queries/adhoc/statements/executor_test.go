@@ -36,7 +36,8 @@ type watchedBus struct {
 	before     atomic.Pointer[func(topic string)]
 	first      atomic.Pointer[atomic.Bool] // is set by a scan from the first record
 	commitTime atomic.Int64
-	cutOff     atomic.Bool // barriers wait for ever
+	held       atomic.Pointer[chan struct{}] // transactions outside the catalogue wait until it is closed
+	cutOff     atomic.Bool                   // barriers wait for ever
 }
 
 func (b *watchedBus) Barrier(ctx context.Context, shard uint64, topics ...string) error {
@@ -49,6 +50,9 @@ func (b *watchedBus) Barrier(ctx context.Context, shard uint64, topics ...string
 
 func (b *watchedBus) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 	time.Sleep(time.Duration(b.commitTime.Load())) // of a bubble
+	if held := b.held.Load(); held != nil && t.Shard != bus.MetaShard {
+		<-*held
+	}
 	return b.Bus.Transact(ctx, t)
 }
 

@@ -123,7 +123,7 @@ func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ er
 // maxBindings limits the attempts of answer. Each view that the statement reads may switch at another time.
 const maxBindings = 16
 
-// isReplaced reports whether a view that a SELECT reads has been rebuilt since it was bound.
+// isReplaced reports whether a view that a SELECT reads has been rebuilt or edited since it was bound.
 func (e *execution) isReplaced(q bound) bool {
 	return hasState(e.queries.Snapshots.CheckVersions(q.tables()), sqlstate.SerializationFailure)
 }

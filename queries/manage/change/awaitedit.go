@@ -19,6 +19,11 @@ type pendingEdit struct {
 	onlyTypes bool
 }
 
+// isRewrite reports whether the edit that has just led to a query changes the rows which its view has.
+func isRewrite(edited *catalogue.Query) bool {
+	return edited.RewriteEdit > 0 && edited.RewriteEdit == edited.Resumes
+}
+
 // newPendingEdit returns what to wait for after an edit, or nil. Call it before the edit is stored.
 func (s *Service) newPendingEdit(old, edited *catalogue.Query) *pendingEdit {
 	saved, _, err := checkpoint.Load(s.docs, old.Shard, old.ID)
@@ -26,6 +31,10 @@ func (s *Service) newPendingEdit(old, edited *catalogue.Query) *pendingEdit {
 	if err != nil || s.runsNoJobs || old.Parsed == nil || edited.Parsed == nil {
 		return nil
 	}
+	if isRewrite(edited) {
+		return &pendingEdit{query: edited, before: saved, rewrites: saved.Rows.Out > 0}
+	}
+	// During an upgrade, the job does not report the end of a rewrite. So it is inferred from the counters.
 	isNew := func(name string) bool { return !slices.Contains(old.Parsed.Rows.Members, name) }
 	adds := slices.ContainsFunc(edited.Parsed.Rows.Members, isNew)
 	reshapes := adds || retypedColumns(old, edited) != nil
@@ -50,11 +59,11 @@ func (s *Service) awaitEdit(ctx context.Context, e *pendingEdit) spec.Warnings {
 		changed := s.docs.DocsChanged(q.Shard)
 		switch saved, _, err := checkpoint.Load(s.docs, q.Shard, q.ID); {
 		case err != nil:
-		case saved.Completed:
+		case saved.Completed, isRewrite(q) && saved.HasRewritten(q.RewriteEdit):
 			return nil
 		case saved.Generation == last.Generation: // the old job may still commit
 			last = saved
-		case !e.rewrites, e.hasRewritten(&last, &saved):
+		case !isRewrite(q) && (!e.rewrites || e.hasRewritten(&last, &saved)):
 			return nil
 		}
 		select {
@@ -65,5 +74,9 @@ func (s *Service) awaitEdit(ctx context.Context, e *pendingEdit) spec.Warnings {
 	if !e.rewrites {
 		return nil
 	}
-	return spec.Warnings{"the rows of the view have their old fields until the query has written them again"}
+	const text = "the rows of the view have their old fields until the query has written them again"
+	if isRewrite(e.query) {
+		return spec.Warnings{text + "; SELECT cannot read it before that"}
+	}
+	return spec.Warnings{text}
 }

@@ -110,7 +110,7 @@ func (c *cascade) choose(q *catalogue.Query, text []byte) (e catalogue.Entry, er
 		return e, nil
 	}
 	if mayEdit {
-		if edited, ok, err := c.editInPlace(q.WithEntry(e), text); ok || err != nil {
+		if edited, ok, err := c.editInPlace(q.WithEntry(e), text, refusal == nil); ok || err != nil {
 			c.result.Method = ByEdit
 			return edited, err
 		}

@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -196,11 +197,27 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 	if e.FirstDelays == nil && !slices.Equal(old.Delays(), next.Delays()) {
 		e.FirstDelays = old.Delays()
 	}
-	if err := s.editSinks(ctx, q, e); err != nil {
+	if err := cmp.Or(s.noteRewrite(ctx, q, e), s.editSinks(ctx, q, e)); err != nil {
 		return err
 	}
 	if e.StateNumbers == nil && e.StatefulNodes == nil {
 		e.StateNumbers, err = old.StateNumbers()
+	}
+	return err
+}
+
+// noteRewrite sets RewriteEdit in e if the edit changes the rows that the view of q has. It does not during an upgrade,
+// because the job of an older node would never report that it has written them.
+func (s *Service) noteRewrite(ctx context.Context, q *catalogue.Query, e *editedEntry) error {
+	rows := q.Parsed.Rows
+	if !e.changes.Reshapes() && !e.changes.RewriteGroups() || !rows.IsTable() || !hasEndlessGroups(rows) {
+		return nil
+	}
+	err := s.require(ctx, feature.Changes)
+	if err == nil {
+		e.RewriteEdit = e.Resumes
+	} else if fault.CodeOf(err) == "not_ready" {
+		return nil
 	}
 	return err
 }

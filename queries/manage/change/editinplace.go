@@ -12,7 +12,8 @@ import (
 
 // editInPlace returns the catalogue entry of q after an edit to the spec in text. ok is false if q has to be computed
 // again instead, because its state does not fit, or because the edit is neither exact nor requested with FromNow.
-func (c *cascade) editInPlace(q *catalogue.Query, text []byte) (e catalogue.Entry, ok bool, err error) {
+// isValid means that a new query could have the spec.
+func (c *cascade) editInPlace(q *catalogue.Query, text []byte, isValid bool) (e catalogue.Entry, ok bool, err error) {
 	var readers bus.Txn
 	edited, compatible, err := c.planEdit(q, text, &readers)
 	switch {
@@ -27,6 +28,10 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte) (e catalogue.Entr
 		c.rootEditable = true
 		return e, false, err
 	}
+	// A paused query would write its groups again only when it is resumed, but it can be replaced at once.
+	if q.Paused && edited.RewriteEdit > q.RewriteEdit && !c.change.FromNow && isValid && c.replacesWithoutLoss(q, text) {
+		return e, false, nil
+	}
 	if !c.dryRun {
 		if err := edited.pinSinkSchema(c.ctx, q); err != nil {
 			return e, false, err
@@ -38,6 +43,14 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte) (e catalogue.Entr
 	c.result.Warnings = slices.Concat(c.result.Warnings, oldRowsWarning(q, next), retypedRowsWarning(q, next),
 		edited.warnings)
 	return edited.Entry, true, nil
+}
+
+// replacesWithoutLoss reports whether a version with the spec in text can replace q, and loses or repeats no row.
+func (c *cascade) replacesWithoutLoss(q *catalogue.Query, text []byte) bool {
+	trial := *c
+	trial.result = Redefined{}
+	_, err := trial.recompute(q, text, c.rootPlan)
+	return err == nil && trial.result.Method == ByReplace && len(trial.rootLosses) == 0
 }
 
 // isRead reports whether all rows of q have to follow from its newest spec, even if it has no view. That is so if other

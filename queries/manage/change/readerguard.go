@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -218,6 +219,9 @@ func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catal
 			e.Rebuild = &next.Version
 		} else {
 			e.Version = next.Version
+			if isRewrite(edited) && p.Changes && old != nil && !reflect.DeepEqual(p.Row, old.Row) {
+				e.RewriteEdit = e.Resumes // it passes on whole rows
+			}
 		}
 		return nil
 	})

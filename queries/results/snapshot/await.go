@@ -56,7 +56,7 @@ type Patience struct {
 	// lock of another statement.
 	Writes bool
 	// Populated makes Await fail if a view has no result after Most, because a table that it reads is being copied or
-	// backfilled. The empty view would show a state that the database may never have had.
+	// backfilled. The empty view would show a state that the database may never have had. It also turns on awaitRewrite.
 	Populated bool
 	// Past is set if the statement reads at a moment that was chosen earlier. Await then only collects notices.
 	Past bool
@@ -77,7 +77,7 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 		switch t.Kind {
 		case sqltable.Namespace: // it may move, so it is confirmed when it is read
 		case sqltable.Query:
-			err = w.awaitTable(ctx, t.Writer, began)
+			err = w.awaitTable(ctx, t, began)
 		default:
 			topic, _ := r.config.Topics.Topic(t.Topic)
 			if topic.Mirrored {
@@ -97,13 +97,18 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 }
 
 // awaitTable waits for a view that the statement reads directly, and adds the notices about it.
-func (w *waiting) awaitTable(ctx context.Context, of *spec.Writer, began time.Time) error {
-	q, err := w.version(of)
+func (w *waiting) awaitTable(ctx context.Context, t Table, began time.Time) error {
+	q, err := w.version(t.Writer)
 	if err != nil {
 		if w.patience.Past { // Fix will report that the moment is lost
 			return nil
 		}
 		return err
+	}
+	if w.patience.Populated {
+		if err := w.awaitRewrite(ctx, t); err != nil {
+			return err
+		}
 	}
 	stale := w.config.Jobs.StaleOf(q)
 	// A view without an external source may catch up during the wait, so its staleness is checked afterwards.
@@ -251,6 +256,7 @@ func (w *waiting) awaitView(ctx context.Context, q *catalogue.Query) (*checkpoin
 	if err != nil {
 		return nil, err
 	}
+	goal.RewriteEdit = q.RewriteEdit
 	if w.ends != nil && !w.futile && !w.gaveUp {
 		goal.Share(inputs, w.ends)
 	}

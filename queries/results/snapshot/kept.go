@@ -20,6 +20,7 @@ type Kept struct {
 	release func()
 	inputs  []spec.Input      // of the statements so far
 	topics  map[string]uint64 // the IDs of those inputs that no query writes
+	edits   map[string]uint64 // Table.RewriteEdit of the queries among them, by ID
 }
 
 // moment returns the moment, and chooses it at the first call.
@@ -53,7 +54,7 @@ func (k *Kept) Release() {
 		return
 	}
 	k.release()
-	k.ms, k.release, k.inputs, k.topics = 0, nil, nil, nil
+	k.ms, k.release, k.inputs, k.topics, k.edits = 0, nil, nil, nil, nil
 }
 
 // withEarlier records the inputs of a statement, and returns them together with those of the earlier statements. It
@@ -76,6 +77,25 @@ func (k *Kept) withEarlier(r *Reader, inputs []spec.Input) ([]spec.Input, error)
 		k.inputs = withInput(k.inputs, in)
 	}
 	return slices.Clone(k.inputs), nil
+}
+
+// noteEdits fails with errMomentLost if an edit has changed the rows of a view since an earlier statement read it.
+func (k *Kept) noteEdits(tables []Table) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.edits == nil {
+		k.edits = map[string]uint64{}
+	}
+	for _, t := range tables {
+		if !t.isView() {
+			continue
+		}
+		if earlier, isRead := k.edits[t.Writer.ID]; isRead && earlier != t.RewriteEdit {
+			return errMomentLost("a query has been edited")
+		}
+		k.edits[t.Writer.ID] = t.RewriteEdit
+	}
+	return nil
 }
 
 // Forget lets later statements read another topic with the given name, because the transaction has dropped it.

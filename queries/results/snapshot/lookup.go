@@ -138,7 +138,7 @@ func (r *Reader) lookupInView(ctx context.Context, t Table, m *Moment) (rows Fou
 		return rows, false, err
 	}
 	rows.Block, found, err = r.config.Views.Lookup(ctx, q, m.round(t.Writer, 4*maxLookupBytes), groups, maxLookupBytes)
-	return rows, found, explainDeleted(err)
+	return rows, found, cmp.Or(explainDeleted(err), r.checkRewrite(ctx, t, m))
 }
 
 // hasPlainRecords reports whether the row of a key is the JSON in its newest record. It is not if a column

@@ -42,6 +42,9 @@ func (m *Moment) Fix(ctx context.Context, kept *Kept) (err error) {
 		if inputs, err = kept.withEarlier(m.Reader, inputs); err != nil {
 			return err
 		}
+		if err := kept.noteEdits(m.tables); err != nil {
+			return err
+		}
 	}
 	for _, text := range spec.OutOfStep(inputs) {
 		m.notices.add("%s", text)

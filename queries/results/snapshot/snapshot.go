@@ -214,14 +214,14 @@ func errChanged(what string) error {
 		WithHint("Run the statement again.")
 }
 
-// CheckVersions returns an error if any query among tables was rebuilt or restarted after it was looked up. The
-// statement must then be bound again.
+// CheckVersions returns an error if any query among tables was rebuilt or restarted after it was looked up, or if an
+// edit has changed its rows. The statement must then be bound again.
 func (r *Reader) CheckVersions(tables []Table) error {
 	for _, t := range tables {
 		if t.Kind != sqltable.Query {
 			continue
 		}
-		if _, err := r.version(t.Writer); err != nil {
+		if _, err := r.boundVersion(t); err != nil {
 			return err
 		}
 	}

@@ -185,7 +185,7 @@ func (r *Reader) serve(ctx context.Context, t *topics, table Table, run Run) err
 		if err == nil {
 			t.served[name] = &servedTopic{count: scan.Count, scan: scan}
 		}
-		return err
+		return cmp.Or(err, r.checkRewrite(ctx, table, run.Moment))
 	case table.Present:
 		return r.servePresent(ctx, t, table)
 	default:

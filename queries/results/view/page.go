@@ -97,7 +97,7 @@ func invalid(parameter, format string, args ...any) error {
 func (v *Views) requestOf(
 	ctx context.Context, name string, order Order,
 ) (q *catalogue.Query, want request, err error) {
-	if q, err = v.config.Catalogue.Readable(name); err != nil {
+	if q, err = v.rewritten(ctx, name); err != nil {
 		return nil, want, err
 	}
 	if err := viewable(q.Parsed, len(q.Parsed.Identity()), order.WindowStart != nil); err != nil {

@@ -102,7 +102,7 @@ func (v *Views) Forget(ctx context.Context, id string) bool {
 // number of keys; Unavailable "view_behind" if ctx ended before the log was read, or if there is no room for the
 // view; and those of the log.
 func (v *Views) View(ctx context.Context, name string, keys []string, windowStart *int64) (json.RawMessage, error) {
-	q, err := v.config.Catalogue.Readable(name)
+	q, err := v.rewritten(ctx, name)
 	if err != nil {
 		return nil, err
 	}

@@ -82,6 +82,8 @@ type Definition struct {
 	// Writer and Described are what a Query and a Source have been defined from. A stored query has them elsewhere.
 	Writer    *spec.Writer      `json:"-"`
 	Described *spec.SourceTable `json:"-"`
+	// RewriteEdit is catalogue.Version.RewriteEdit of a Query that a statement reads once.
+	RewriteEdit uint64 `json:"-"`
 	// Origins is sql.Table.Origins. It is not stored, because it affects only warnings.
 	Origins map[string]sqltype.Origin `json:"-"`
 	// Rounds is set for a query whose planner lacks rules.Version.KeepsDigits.

@@ -95,6 +95,9 @@ type Version struct {
 	FlushBefore log.Offset `json:"flush_before,omitempty"`
 	// Rewrites is passed on as plan.Names.Rewrites.
 	Rewrites int `json:"rewrites,omitempty"`
+	// RewriteEdit is Entry.Resumes after the last edit that has changed the rows which the view already had. Reads wait
+	// until checkpoint.Rewrite has reached it. Only a cluster with feature.Changes writes it.
+	RewriteEdit uint64 `json:"rewrite_edit,omitempty"`
 	// Resends is passed on as plan.Names.Resends.
 	Resends int `json:"resends,omitempty"`
 	// Zones pins the rules that its time zones had then, see Plan.Zones.
@@ -147,7 +150,7 @@ func (v Version) WithSpecOf(other *Version) Version {
 // ForgetEdits clears what edits have noted about the state and the logs of the version, because it starts over.
 func (v *Version) ForgetEdits() {
 	v.StateNumbers, v.Columns, v.FirstDelays, v.Rewrites, v.Resends = nil, nil, nil, 0, 0
-	v.Edited, v.FlushBefore = false, 0
+	v.Edited, v.FlushBefore, v.RewriteEdit = false, 0, 0
 	v.LaterFormats, v.EarlierSchemas, v.EditedKeys, v.SinkStarts = nil, nil, false, nil
 	v.Reshaped, v.Rekeyed, v.Refusal = false, nil, nil
 }

@@ -44,6 +44,8 @@ type Checkpoint struct {
 	// PartlyEmitted means that the results have some, but not all, of the changes after PartitionProgress.Emitted.
 	// Releases up to 0.7 do not write it.
 	PartlyEmitted bool `json:"partly_emitted,omitempty"`
+	// Rewrite is absent until an edit has changed the rows of the view. Releases up to 0.8 do not write it.
+	Rewrite Rewrite `json:"rewrite,omitzero"`
 	// Halted means that the job has ended here for a handover. The claim of the next job resets it.
 	Halted bool `json:"halted,omitempty"`
 	// Whole is the offset in the results at which the last whole round of changes ends: the results before it show a

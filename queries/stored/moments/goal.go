@@ -58,6 +58,9 @@ type Goal struct {
 	query  Query
 	ends   [][]log.Offset
 
+	// RewriteEdit, unless it is 0, is an edit whose rows the query has to write too, see checkpoint.Rewrite.
+	RewriteEdit uint64
+
 	// Seen is the progress of the query at the last call of Try, which must not be changed. It is nil if there is none.
 	Seen *checkpoint.Checkpoint
 }
@@ -112,7 +115,7 @@ func (g *Goal) Try(job *checkpoint.Live, local bool) (Progress, error) {
 		return Ended, nil
 	case saved.Ends != nil && !hasEmitted:
 		return Ending, nil
-	case saved.Completed, hasBegun && hasEmitted:
+	case saved.Completed, hasBegun && hasEmitted && saved.HasRewritten(g.RewriteEdit):
 		return Reached, nil
 	}
 	return Underway, nil

@@ -29,6 +29,9 @@ func (l *lookup) query(q *catalogue.Query, r sqltable.Request) (*sqltable.Defini
 	d := sqltable.OfResults(sqltable.Query, w)
 	d.Origins, d.UserTypes = (&lineage{Catalog: l.Catalog}).ofQuery(q), l.userTypesOf(q)
 	d.Rows = int64(results.Next)
+	if r.Reader == "" {
+		d.RewriteEdit = q.RewriteEdit
+	}
 	if d.NeedsSample() {
 		kept, _ := l.newest(output.View.Topic(w.ID)) // the logs of queries are never in the object store
 		rows, _ := l.newest(w.Topic())

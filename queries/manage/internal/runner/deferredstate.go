@@ -48,7 +48,7 @@ func (u *Runner) saveDeferred(
 	}
 	p.MaxStateBytes, p.MaxDiskBytes = 0, 0
 	config.Plan, config.StateNumbers, config.Origin = p, original.StateNumbers, origin
-	config.Owner, config.Halt = config.Owner+saveJobSuffix, nil
+	config.Owner, config.Halt, config.RewriteEdit = config.Owner+saveJobSuffix, nil, 0
 	return engine.NewJob(config).SaveDeferred(ctx)
 }
 

@@ -350,6 +350,7 @@ func (u *Runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine
 		Tables: q.TablesFingerprint(), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
 		Options: u.config.Options, Mirrors: u.config.Mirrors, Version: u.config.Version,
 		Budget: u.config.Budget, Admission: u.buffers.jobs, Feeds: u.buffers.feeds, Moments: u.config.Moments,
+		RewriteEdit: q.RewriteEdit,
 	}
 	if u.config.HoldCopy != nil {
 		c.HoldCopy = func() engine.Copy { return u.config.HoldCopy(q.ID) }
