@@ -11,10 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/codecs"
 	"leat/internal/loss"
 	"leat/internal/testenv"
+	"leat/queries/sql"
 	"leat/queries/sql/settings"
-	"leat/queries/sql/sqlstate"
 	"leat/queries/stored/authz"
 )
 
@@ -61,6 +62,19 @@ func (n *node) trim(topic string) {
 	if err := n.bus.Trim(topic, 0, 1); err != nil {
 		n.t.Fatal(err)
 	}
+}
+
+// holdReads blocks the reads of a topic until release is called.
+func (n *node) holdReads(topic string) (release func()) {
+	released := make(chan struct{})
+	n.bus.before.Store(new(func(read string) {
+		if read == topic {
+			<-released
+		}
+	}))
+	release = sync.OnceFunc(func() { close(released) })
+	n.t.Cleanup(release)
+	return release
 }
 
 // withDiamond starts a node on which "pair" reads the view "kept" both directly and through "sums".
@@ -317,10 +331,8 @@ func TestRepeatedStatementWaitsAgain(t *testing.T) {
 func repeatWaitingStatement(t *testing.T) {
 	n := withDiamond(t)
 	n.want(`CREATE TABLE other (v int)`, "CREATE TABLE")
-	end, err := n.bus.Begin("open", "other", 0, []byte(`{"v":5}`)) // a rebuild waits for it
-	if err != nil {
-		t.Fatal(err)
-	}
+	n.want(`INSERT INTO other VALUES (5)`, "INSERT 0 1")
+	release := n.holdCommits()
 	const replace = `CREATE OR REPLACE MATERIALIZED VIEW sums AS SELECT sum(v) AS total FROM other`
 	n.wantNamed(Request{SQL: replace, Timeout: time.Second}, "57014", "the change is stored")
 	started := n.versions()
@@ -330,7 +342,7 @@ func repeatWaitingStatement(t *testing.T) {
 	}
 	n.want(`TABLE twice`, "22")
 	n.wantNamed(Request{SQL: `REFRESH MATERIALIZED VIEW twice`, Timeout: time.Second / 4}, "57014")
-	end(true)
+	release()
 	n.want(replace+"; TABLE twice", "10")
 }
 
@@ -377,19 +389,14 @@ func TestStatementIsBoundAgain(t *testing.T) {
 		n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1); CREATE TABLE copy (a int); CREATE TABLE slow (v int);
 			CREATE MATERIALIZED VIEW m AS SELECT max(v) AS a FROM s; CREATE MATERIALIZED VIEW gate AS SELECT max(v) FROM slow;
 			SELECT * FROM m, gate`, "1|NULL")
-		waiting, release := make(chan struct{}), make(chan struct{})
-		n.bus.before.Store(new(func(topic string) {
-			if topic == "slow" {
-				<-release
-			}
-		}))
+		waiting, release := make(chan struct{}), n.holdReads("slow")
 		n.produce("slow", nil, `{"v":0}`)
 		bound := sync.OnceFunc(func() { close(waiting) })
 		var reader sync.WaitGroup
 		reader.Go(func() { n.wantOf(Request{SQL: c[0], Guard: watchedGuard{unguarded{}, &bound}}, c[1]) })
 		<-waiting
 		n.want(`CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT max(v) + 1 AS a, 3 AS b FROM s`, "CREATE MATERIALIZED VIEW")
-		close(release)
+		release()
 		reader.Wait()
 	}
 }
@@ -409,19 +416,46 @@ func (g watchedGuard) CheckTouched(name string, _ authz.Touched) error {
 	return nil
 }
 
-func TestSubscriptionEndsWithAReplacement(t *testing.T) {
+// TestSubscriptionDuringAReplacement: a subscription gets the difference, unless one of its columns changes its type.
+func TestSubscriptionDuringAReplacement(t *testing.T) {
 	t.Parallel()
-	n := start(t, Limits{})
-	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1); CREATE MATERIALIZED VIEW v AS SELECT sum(v) FROM s; TABLE v`, "1")
-	cursor := n.follow("").cursor
-	_, err := cursor.Columns(t.Context())
-	n.want(`CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT max(v) AS sum FROM s`, "CREATE MATERIALIZED VIEW")
-	for i := 0; i < 10 && err == nil; i++ {
-		_, _, err = cursor.Fetch(t.Context(), 1, rowStream(func() {}))
+	for column, want := range map[string]string{
+		"max(v)::bigint": "upsert|3 upsert|2", "max(v)": `column "total" has changed its type`,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := start(t, Limits{})
+			const view = `CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT %s AS total FROM s`
+			n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1), (2);`+fmt.Sprintf(view, "sum(v)")+`; TABLE v`, "3")
+			parsed, err := sql.Parse(`SELECT leat_change, total FROM subscribe(v)
+				WHERE leat_change <> 'consistent' LIMIT 2`)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var rows changeRows
+			var subscriber sync.WaitGroup
+			subscriber.Go(func() {
+				r := Request{Settings: settings.New("ada", "leat", 1)}
+				err = n.ExecutePrepared(t.Context(), r, &Prepared{Statement: parsed[0]}, &rows)
+			})
+			time.Sleep(time.Second) // of the bubble
+			n.wantRebuilt(fmt.Sprintf(view, column), "CREATE MATERIALIZED VIEW", "v")
+			subscriber.Wait()
+			if got := fmt.Sprint(rows.list, err); !strings.Contains(got, want) {
+				t.Errorf("with %s, the subscription has %s, want %s", column, got, want)
+			}
+		})
 	}
-	if e := sqlstate.As(err); e == nil || !strings.Contains(e.Message, "rebuilt") {
-		t.Errorf("the subscription has ended with %v", err)
-	}
+}
+
+// changeRows collects rows that have a text and an integer.
+type changeRows struct {
+	rowStream
+	list []string
+}
+
+func (c *changeRows) Row(row []codecs.Value) error {
+	c.list = append(c.list, fmt.Sprintf("%s|%d", row[0].Str, row[1].Int()))
+	return nil
 }
 
 // TestForecastAfterListingNames: finding "Other" by another case lists all queries, before n1 gets its new columns.
