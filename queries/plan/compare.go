@@ -82,6 +82,7 @@ func (s *stage) compat() *statecompat.Stage {
 func Compare(old, next *Plan, waiting bool) statecompat.Changes {
 	after := next.editable()
 	after.ChangesKeySymbols = old.keysChangeSymbols(next)
+	after.Rekeyed = !HaveSameKey(old.query, next.query)
 	return statecompat.Compare(old.editable(), after, waiting)
 }
 

@@ -76,7 +76,6 @@ func TestExactEdits(t *testing.T) {
 		{always, running, `"s":`, `"total":`},
 		{always, running, `,"s":"sum(a)"`, ``},
 		{always, running, `"n":"count()","s":"sum(a)"`, `"s":"sum( a )","n":"count()"`},
-		{always, running, `["k"]`, `[{"key":"k"}]`},
 		{always, running, `"s":"sum(a)"`, `"s":"sum(a)","again":"sum(a)"`},
 		{never, running, `"s":"sum(a)"`, `"s":"sum(a)","m":"max(a)"`},
 		{never, running, `sum(a)`, `sum(b)`},
@@ -133,6 +132,53 @@ func TestExactEdits(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s\nwith %s for %s is %s, want %s: %+v", c.members, c.next, c.old, got, c.want, changes)
+		}
+	}
+}
+
+// TestEditsOfTheKeyFields: an edit withdraws no row, so it is exact only if the same fields tell the results apart.
+func TestEditsOfTheKeyFields(t *testing.T) {
+	t.Parallel()
+	const (
+		running = `"source":{"topic":"orders"},"group_by":["k"],"aggregate":{"s":"sum(a)"},"emit":"changes",` +
+			`"max_disk_bytes":"1GiB"`
+		selected = running + `,"select":{"k":"k","s":"s"}`
+		computed = running + `,"select":{"k":"upper(k)","s":"s"}`
+		ranked   = running + `,"top":{"by":"-s","n":3}`
+	)
+	sums := inSQL("SELECT k, sum(a) AS s FROM o GROUP BY k")
+	pairs := inSQL("SELECT a AS x, b AS y, count(*) AS n FROM o GROUP BY a, b")
+	upper := inSQL("SELECT upper(k) AS u, count(*) AS n, sum(a) AS s FROM o GROUP BY k")
+	byUpper := inSQL("SELECT upper(k) AS u, count(*) AS n, sum(a) AS s FROM o GROUP BY upper(k)")
+	leaders := inSQL("SELECT k, sum(a) AS s FROM o GROUP BY k ORDER BY s DESC LIMIT 3")
+	for _, c := range []struct {
+		isExact bool
+		members string
+		texts   []string
+	}{
+		{false, running, []string{`["k"]`, `[{"shop":"k"}]`}},
+		{false, running, []string{`"emit"`, `"select":{"shop":"k","s":"s"},"emit"`}},
+		{false, selected, []string{`"k":"k"`, `"k":"upper(k)"`}},
+		{false, selected, []string{`"k":"k",`, ``}},
+		{false, computed, []string{"upper", "lower"}},
+		{false, ranked, []string{`["k"]`, `[{"shop":"k"}]`}},
+		{true, selected, []string{`"s":"s"`, `"twice":"s * 2"`}},
+		{true, selected, []string{`"k":"k","s":"s"`, `"s":"s","u":"upper(k)","k":"k"`}},
+		{true, selected, []string{`["k"]`, `[{"shop":"k"}]`, `"k":"k"`, `"k":"shop"`}},
+		{true, computed, []string{`"s":"s"`, `"twice":"s * 2"`}},
+
+		{false, sums, []string{"SELECT k", "SELECT k AS shop"}},
+		{false, sums, []string{"SELECT k", "SELECT upper(k) AS k"}},
+		{false, pairs, []string{"a AS x, b AS y", "b AS x, a AS y"}},
+		{false, upper, []string{"upper", "lower"}},
+		{false, byUpper, []string{"AS u", "AS shop"}},
+		{false, leaders, []string{"SELECT k", "SELECT k AS shop"}},
+		{true, sums, []string{"k, sum(a) AS s", "sum(a) * 2 AS twice, upper(k) AS u, k"}},
+		{true, upper, []string{"count(*) AS n, ", ""}},
+		{true, byUpper, []string{"count(*) AS n, ", ""}},
+	} {
+		if changes := editOf(t, c.members, c.texts...); changes.IsExact(false) != c.isExact {
+			t.Errorf("%s\nwith %q is exact: %t; %+v", c.members, c.texts, !c.isExact, changes)
 		}
 	}
 }

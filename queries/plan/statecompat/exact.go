@@ -85,7 +85,10 @@ func (p *Plan) followsFromState(old *Plan) bool {
 	if p.Query.Statement != nil && p.sameStatement(old) {
 		return true
 	}
-	rewritten := p.rewrittenStages()
+	var rewritten []*Stage
+	if !p.Rekeyed { // an edit withdraws no row, so the rows with the old key would stay next to the new ones
+		rewritten = p.rewrittenStages()
+	}
 	if rewritten == nil && !p.sameRowType(old) {
 		return false
 	}

@@ -28,6 +28,8 @@ type Plan struct {
 	Obstacle  string
 	// ChangesKeySymbols means that the present edit reads an enum with other symbols than the stored keys have.
 	ChangesKeySymbols bool
+	// Rekeyed means that other fields tell the results apart than before the present edit.
+	Rekeyed bool
 	// StatefulNodes returns the stateful operators in graph order. It fails if the plan cannot be built.
 	StatefulNodes func() ([]StatefulNode, error)
 }
