@@ -98,19 +98,22 @@ func SinkProgress(
 			if same.Log != to.Log || same.String() != to.String() {
 				continue
 			}
-			p, found, err = sink.LoadProgress(docs, spaces, part.Of.Shard, part.ID, same)
+			own, exists, err := sink.LoadProgress(docs, spaces, part.Of.Shard, part.ID, same)
 			switch {
 			case err != nil:
-				return p, false, err
-			case !found:
+				return own, false, err
+			case !exists:
 				continue
 			}
+			p, found = own, true
 			p.Done += part.Base
 			if p.LastSkip != nil {
 				p.LastSkip.Offset += part.Base
 			}
-			return p, true, nil
+			if !p.OnlyRetired {
+				return p, true, nil
+			}
 		}
 	}
-	return p, false, nil
+	return p, found, nil
 }

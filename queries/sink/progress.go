@@ -25,6 +25,9 @@ type Progress struct {
 	// Partitions is the number of the partitions of a topic that are written to; 0 for other targets.
 	Partitions int32
 	Warnings   []string // about the target, for the status
+	// OnlyRetired means that the version has been replaced before the sink wrote any row of the log. The switch stores
+	// such progress even if the sink is still busy with earlier versions.
+	OnlyRetired bool
 
 	unwritten *log.Offset // from there on the rows before Done were left out, see Config.Superseded
 }
@@ -48,6 +51,7 @@ type commonProgress struct {
 	Partitions int32       `json:"partitions"`
 	Unwritten  *log.Offset `json:"unwritten"`
 	Sealed     bool        `json:"sealed"`
+	Retired    string      `json:"retired"`
 }
 
 func (p *commonProgress) done() log.Offset { return max(p.Next, p.From) }
@@ -80,7 +84,7 @@ func LoadProgress(
 		return p, false, nil
 	}
 	p = Progress{Done: d.done(), Skipped: d.Skipped, LastSkip: d.LastSkip, Partitions: d.Partitions}
-	p.unwritten = d.Unwritten
+	p.unwritten, p.OnlyRetired = d.Unwritten, d.Retired != "" && p.Done == 0
 	if w, ok := s.Options.(Warner); ok && err == nil {
 		p.Warnings, err = w.Warnings(&s, doc)
 	}
