@@ -18,6 +18,9 @@ type Target struct {
 	Name string // what users know it by, without secrets
 	// Address tells targets with the same name apart. It may be secret.
 	Address string
+	// Movable means that the sink continues at its position when a change gives it another target of this kind. That
+	// target then also gets the rows that earlier versions of the query have left.
+	Movable bool
 	// Topic or Namespace is what it writes in this cluster. Both are "" for a target outside.
 	Topic, Namespace string
 	// Connection names the broker outside of the cluster that has the topic Format.Topic, see BrokerDriver.

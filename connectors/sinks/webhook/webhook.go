@@ -124,7 +124,7 @@ func readWebhook(r *spec.Reader, n *spec.Node) sink.Target {
 		address = w.Origin() + " $" + w.URLEnv
 	}
 	t := sink.Target{
-		Kind: "webhook", Name: w.Origin(), Address: address, Refuses: true, Urgent: true, Options: w,
+		Kind: "webhook", Name: w.Origin(), Address: address, Movable: true, Refuses: true, Urgent: true, Options: w,
 		Settings: map[string]any{"batch": w.Batch}, Manner: ", up to " + strconv.Itoa(w.Batch) + " rows at once",
 	}
 	if w.URLEnv != "" || len(w.HeadersEnv) > 0 {

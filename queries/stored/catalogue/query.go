@@ -20,7 +20,7 @@ type Query struct {
 	Entry
 	Revision uint64 // the version of the document, which changes with every write
 	Parsed   *plan.Query
-	Sinks    []sink.Sink
+	Sinks    []sink.Sink // in Earlier, a movable one has its present target; see moveEarlierSinks
 	// Unreadable is the error of a stored spec that can no longer be parsed. Parsed and Sinks are nil then.
 	Unreadable error
 	// Rebuild, Earlier and Discarded are the parsed forms of the fields of Entry with these names. They are set only in
@@ -74,10 +74,27 @@ func parseAll(e Entry, revision uint64, changedMs int64, kinds sink.Kinds) *Quer
 	for _, v := range e.Earlier {
 		q.Earlier = append(q.Earlier, q.WithVersion(v, Replaced))
 	}
+	q.moveEarlierSinks()
 	for _, v := range e.Discarded {
 		q.Discarded = append(q.Discarded, q.WithVersion(v, Discarded))
 	}
 	return q
+}
+
+// moveEarlierSinks gives each movable sink of a replaced version the target of the sink that continues it. The target
+// is taken as a whole, so that no address gets the secrets of another. The sink keeps its Start, and with it its
+// progress. A sink that an edit has added after some rows of its version continues no other one.
+func (q *Query) moveEarlierSinks() {
+	next := q
+	for _, v := range slices.Backward(q.Earlier) {
+		for i := range v.Sinks {
+			old := &v.Sinks[i]
+			if to := next.SinkOf(old.Log); old.Movable && to != nil && to.Kind == old.Kind && to.Start.From == 0 {
+				old.Target = to.Target
+			}
+		}
+		next = v
+	}
 }
 
 // WithVersion returns another version of the same query.
