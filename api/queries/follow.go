@@ -55,11 +55,12 @@ type resultStream struct {
 	page        page
 	meter       memory.Meter
 	follower    *fanout.Follower[resultPage]
-	resultPage         // to be written next
-	began       string // Rows.Run of the first rows
-	pastEnd     int64  // how far the offset is beyond the end of the results
-	sent        bool   // a row has been sent
-	reason      string // of the last "no_rows" that was sent after the last row
+	resultPage               // to be written next
+	began       string       // Rows.Run of the first rows
+	pastEnd     int64        // how far the offset is beyond the end of the results
+	sent        bool         // a row has been sent
+	reason      string       // of the last "no_rows" that was sent after the last row
+	checkToken  func() error // another spec may read topics that the token does not cover
 	readCaveats func() []monitor.Caveat
 	told        monitor.Told // the caveats that have been sent
 }
@@ -78,6 +79,10 @@ func (h *Handler) follow(req *transport.Request) error {
 	grants := req.Grants // a stream outlives its request
 	f := &resultStream{queries: h.queries, audience: h.audience(req), page: p}
 	f.readCaveats = func() []monitor.Caveat { return h.caveats(grants, p.query) }
+	f.checkToken = func() error { return h.covers(p.query)(grants) }
+	if !grants.Limited(access.Query) {
+		f.checkToken = func() error { return nil }
+	}
 	ended, err := h.probe(req, f)
 	if err != nil {
 		return err
@@ -130,6 +135,9 @@ func (f *resultStream) read() bool {
 	f.resultPage = resultPage{}
 	f.resultPage, err = f.nextPage()
 	f.pastEnd = min(f.pastEnd, f.rows.PastEnd) // only the first value has been confirmed
+	if err == nil && len(f.rows.Rows) > 0 {
+		err = f.checkToken()
+	}
 	if err == nil && f.rows.Run != f.began {
 		f.ForgetID() // after the restart, another row has this ID
 		err = fault.New(fault.Conflict, "query_restarted", "query %q was restarted: its rows begin at offset 0 again",

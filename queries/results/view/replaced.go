@@ -7,6 +7,7 @@ import (
 	"leat/queries/output"
 	"leat/queries/relation"
 	"leat/queries/results"
+	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
 )
@@ -19,7 +20,16 @@ func continuesView(old, next *catalogue.Query) bool {
 	isTable := func(v *catalogue.Query) bool {
 		return v.Parsed != nil && v.Parsed.Rows.Changes != relation.AppendOnly && !v.Parsed.Rows.Windowed
 	}
-	return next.HasDifference() && !next.Handover.Difference.Rekeyed && isTable(old) && isTable(next)
+	return next.HasDifference() && !next.Handover.Difference.Rekeyed && isTable(old) && isTable(next) &&
+		readsNothingNew(old, next)
+}
+
+// readsNothingNew reports whether a token that covers old also covers next. That is not known if next reads another
+// query, whose inputs may have changed.
+func readsNothingNew(old, next *catalogue.Query) bool {
+	covered := authz.TouchedByVersion(old).Topics
+	isNew := func(topic string) bool { return !slices.Contains(covered, topic) }
+	return len(next.Reads) == 0 && !slices.ContainsFunc(authz.TouchedByVersion(next).Topics, isNew)
 }
 
 // passReplacement passes on the last changes of the subscription's version and the difference of the next one, and
