@@ -206,7 +206,7 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 			return nil, errPartial(ctx, s, failure, made)
 		}
 		before := len(pending)
-		if pending, err = cluster.queries.Changes.AwaitSwitch(patience, pending); err != nil {
+		if pending, err = cluster.awaitSwitch(patience, pending); err != nil {
 			return nil, errPartial(ctx, &step{}, err, made)
 		}
 		if len(pending) == before {
@@ -214,7 +214,7 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 		}
 	}
 	for len(pending) > 0 {
-		if pending, err = cluster.queries.Changes.AwaitSwitch(patience, pending); err != nil {
+		if pending, err = cluster.awaitSwitch(patience, pending); err != nil {
 			return nil, errPartial(ctx, &step{}, err, made)
 		}
 		if patience.Err() != nil {
@@ -222,6 +222,14 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 		}
 	}
 	return pending, ctx.Err()
+}
+
+// awaitSwitch is change.Service.AwaitSwitch for queries that the run has changed, and fails if one has been refused.
+func (at *site) awaitSwitch(ctx context.Context, names []string) (pending []string, err error) {
+	if pending, err = at.queries.Changes.AwaitSwitch(ctx, names); err != nil {
+		return nil, err
+	}
+	return pending, at.queries.Changes.Refusal(names)
 }
 
 // audit reports a step that has run on the cluster, and the queries that are rebuilt because of it.

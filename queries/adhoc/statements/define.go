@@ -71,6 +71,9 @@ func (e *execution) redefine(ctx context.Context, kind sql.ObjectKind, change ch
 		e.notify("the change rebuilds " + listed(others))
 	}
 	err = e.awaitSwitch(ctx, result.Awaited)
+	if err == nil {
+		err = e.queries.Changes.Refusal(result.Awaited)
+	}
 	for _, name := range result.Awaited {
 		e.warn(AudienceOf(e.Guard, e.queries).Texts(e.queries.Changes.ReplacementWarnings(name))...)
 	}

@@ -500,6 +500,16 @@ func TestReplacingAFilter(t *testing.T) {
 	n.want(`SELECT sum(v) FROM m`, "11")
 }
 
+// TestRefreshAfterARefusal: only the statement that has been refused fails.
+func TestRefreshAfterARefusal(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	const replace = `CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT `
+	n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (0), (5); `+replace+`sum(v) FROM s; TABLE m`, "5")
+	n.wantNamed(Request{SQL: replace + `sum(10 / v) FROM s`}, "55000", "division by zero")
+	n.want(`REFRESH MATERIALIZED VIEW m; TABLE m`, "5")
+}
+
 // TestExplainOfAHandover: EXPLAIN assesses the method that the statement would use.
 func TestExplainOfAHandover(t *testing.T) {
 	t.Parallel()

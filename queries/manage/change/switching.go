@@ -14,7 +14,7 @@ import (
 
 // Rebuilding returns the named queries that have not yet switched to their new version, in dependency order. It ignores
 // deleted queries, and those that wait to be resumed. If a rebuild has failed, the error has the SQLSTATE
-// ObjectNotInPrerequisiteState. If a replacement has been refused, it is the Conflict "rows_lost".
+// ObjectNotInPrerequisiteState.
 func (s *Service) Rebuilding(names []string) (pending []string, _ error) {
 	list, err := s.inDependencyOrder(names)
 	if err != nil {
@@ -37,9 +37,6 @@ func (s *Service) Rebuilding(names []string) (pending []string, _ error) {
 		if cause := s.failureOf(q.Rebuild); cause != "" && !follows {
 			return nil, errRebuildFailed(q.Name, cause)
 		}
-		if err := q.RefusalError(); err != nil && !follows {
-			return nil, err
-		}
 		if follows || s.rebuildOf(q) != nil {
 			pending = append(pending, q.Name)
 		}
@@ -47,9 +44,20 @@ func (s *Service) Rebuilding(names []string) (pending []string, _ error) {
 	return pending, nil
 }
 
-// awaitsResume reports whether q is paused, and has no replacement that runs or has been refused during the pause.
+// awaitsResume reports whether q is paused, and has no replacement that runs during the pause.
 func awaitsResume(q *catalogue.Query) bool {
-	return q.Paused && q.Refusal == nil && (q.Rebuild == nil || !q.Rebuild.RunsWhilePaused())
+	return q.Paused && (q.Rebuild == nil || !q.Rebuild.RunsWhilePaused())
+}
+
+// Refusal returns the Conflict "rows_lost" if the replacement of one of the named queries has been refused. It quotes
+// that spec, so it is only for the caller who has just changed these queries.
+func (s *Service) Refusal(names []string) error {
+	for _, name := range names {
+		if q, err := s.catalogue.Find(name); err == nil && q.RefusalError() != nil {
+			return q.RefusalError()
+		}
+	}
+	return nil
 }
 
 // WithWriters returns name, followed by the names of all queries that the named query reads, directly or indirectly.
