@@ -12,6 +12,7 @@ import (
 	"leat/internal/loss"
 	"leat/internal/usertext"
 	"leat/queries/plan"
+	"leat/queries/results/difference"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/stored/catalogue"
@@ -159,9 +160,9 @@ func (c *cascade) recompute(q *catalogue.Query, text []byte, next *plan.Plan) (*
 // canHandOver reports whether built can take over from q. It returns an error if that is only a matter of time.
 func (s *Service) canHandOver(ctx context.Context, q, built *catalogue.Query) (bool, error) {
 	// During an upgrade the results get no difference. A rebuild corrects them too, but it repeats the rows of sinks.
-	needed := feature.Changes
-	if s.losses.Repeats(q, built) {
-		needed = feature.Edits
+	needed := feature.Edits
+	if q.Unreadable == nil && difference.Between(q, built) != nil && !s.losses.Repeats(q, built) {
+		needed = feature.Changes
 	}
 	if err := s.require(ctx, needed); fault.CodeOf(err) == "not_ready" {
 		return false, nil
