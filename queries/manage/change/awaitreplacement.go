@@ -7,6 +7,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/spec"
+	"leat/queries/stored/catalogue"
 )
 
 // AwaitReplacement waits until the replacement of the named query has taken over. If it has been refused or has failed,
@@ -18,6 +19,7 @@ func (s *Service) AwaitReplacement(ctx context.Context, name string) (rebuilding
 	if s.topics.Barrier(ctx, bus.MetaShard) != nil {
 		return true, nil // the change has been stored, so the caller must not report an error
 	}
+	var awaited *catalogue.Query
 	for {
 		changed := s.catalogue.Changed()
 		q, err := s.catalogue.Find(name)
@@ -26,6 +28,10 @@ func (s *Service) AwaitReplacement(ctx context.Context, name string) (rebuilding
 		}
 		committed := s.docs.DocsChanged(q.Shard)
 		next := s.rebuildOf(q)
+		if awaited != nil && isCancelled(awaited, q) {
+			return false, fault.New(fault.Conflict, "not_replaceable", "another change of query %q has cancelled this one", name)
+		}
+		awaited = next
 		if next == nil || next.Handover == nil || s.runsNoJobs || q.Rebuild != nil && !runsRebuild(q) {
 			return next != nil, q.RefusalError()
 		}
@@ -41,6 +47,12 @@ func (s *Service) AwaitReplacement(ctx context.Context, name string) (rebuilding
 			return true, nil
 		}
 	}
+}
+
+// isCancelled reports whether q has given up the new version v for another spec.
+func isCancelled(v, q *catalogue.Query) bool {
+	isRefused := q.Refusal != nil && spec.Differences(q.Refusal.Spec, v.Spec) == nil
+	return !q.Has(v.ID) && !hasSpecOf(newest(q), v) && !isRefused
 }
 
 // ReplacementWarnings returns what the replacement that has made the current version of the named query has found out

@@ -147,6 +147,29 @@ func TestChangesInARow(t *testing.T) {
 	}
 }
 
+// TestCancelledReplacement: a caller that waits for its replacement learns that another one has cancelled it.
+func TestCancelledReplacement(t *testing.T) {
+	t.Parallel()
+	withNode(t, "old spec", func(n node) {
+		n.create("q", total)
+		n.create("reader", `"source":{"query":"q"},"sink":{"topic":"out"}`)
+		if _, err := n.Changes.Change(n.t.Context(), change.Cheapest, specOf("q", counted)); err != nil {
+			n.t.Fatal(err)
+		}
+		if err := n.Changes.Pause(n.t.Context(), "reader"); err != nil { // so that the replacement waits
+			n.t.Fatal(err)
+		}
+		time.AfterFunc(time.Second, func() {
+			if _, err := n.Changes.Change(n.t.Context(), change.Cheapest, specOf("q", total)); err != nil {
+				n.t.Error(err)
+			}
+		})
+		if _, err := n.Changes.AwaitReplacement(n.t.Context(), "q"); fault.CodeOf(err) != "not_replaceable" {
+			n.t.Errorf("got %v", err)
+		}
+	})
+}
+
 // TestCallsThatWouldLoseATotal: no call computes a total again from a part of its records, unless it has consent.
 func TestCallsThatWouldLoseATotal(t *testing.T) {
 	t.Parallel()
