@@ -22,9 +22,11 @@ func (d *Doctor) checkQueries(ctx context.Context) (found []Finding) {
 	}
 	for i := range list.Queries {
 		q := &list.Queries[i]
-		found = append(found, troublesOf(q, fmt.Sprintf("query %q", q.Name))...)
+		found = append(found, troublesOf(q, fmt.Sprintf("query %q", q.Name),
+			fmt.Sprintf(`"leat query resume %s" continues it from its last epoch`, q.Name))...)
 		if q.Rebuild != nil {
-			found = append(found, troublesOf(q.Rebuild, fmt.Sprintf("the rebuild of query %q", q.Name))...)
+			found = append(found, troublesOf(q.Rebuild, fmt.Sprintf("the rebuild of query %q", q.Name),
+				fmt.Sprintf(`send the new spec again with "leat query edit %s -f SPEC.json"`, q.Name))...)
 		}
 	}
 	if more := len(found) - maxQueryFindings; more > 0 {
@@ -83,14 +85,13 @@ func describeState(all []client.Query) []Finding {
 	return []Finding{healthy("state", "%s", text)}
 }
 
-// troublesOf returns the findings about one version of a query. subject names it.
-func troublesOf(q *client.Query, subject string) (found []Finding) {
+// troublesOf returns the findings about one version of a query. subject names it, and retry says how it runs again.
+func troublesOf(q *client.Query, subject, retry string) (found []Finding) {
 	warn := func(message, fix string) {
 		found = append(found, Finding{"queries", statusWarn, subject + ": " + message, fix})
 	}
 	if q.State == "failed" {
-		warn(fmt.Sprintf("it has failed: %v", q.Error),
-			fmt.Sprintf(`remove the cause; then "leat query resume %s" continues it from its last epoch`, q.Name))
+		warn(fmt.Sprintf("it has failed: %v", q.Error), "remove the cause; then "+retry)
 	}
 	if q.State == "paused" && q.Error != nil {
 		warn(fmt.Sprint(q.Error), "the log of the node that crashed has the details")

@@ -24,9 +24,13 @@ func (rb *rebuilder) refusalForDisk(q *catalogue.Query) (*catalogue.Refusal, err
 	if err != nil || bytes < largeBackfill {
 		return nil, retryableOnly(err) // the log may not exist yet
 	}
+	remedy := "the old spec keeps running: free disk space"
+	if !q.Rebuild.HasDifference() { // which needs all rows of the backfill
+		remedy += `, or limit the rows with "max_bytes" in "results"`
+	}
 	return &catalogue.Refusal{
 		Losses: []string{fmt.Sprintf("the disk is almost full after %d MiB of recomputed rows, so the node would refuse "+
 			"new records", bytes>>20)},
-		Remedy: `the old spec keeps running: free disk space, or limit the rows with "max_bytes" in "results"`,
+		Remedy: remedy,
 	}, nil
 }

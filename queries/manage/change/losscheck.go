@@ -226,7 +226,7 @@ func haveSameWindows(a, b *catalogue.Query) bool {
 func remedyFor(r *reject) string {
 	change := "handles such rows"
 	if r != nil && r.isLate {
-		change = "waits longer for late rows"
+		change = `waits longer for late rows, or has "live_from" if they are history`
 	}
 	return "the old spec keeps running: change the new one so that it " + change + " (to try it again unchanged, " +
 		"send the old spec first)"
