@@ -192,6 +192,9 @@ func (s *Service) planHandover(
 		return nil, nil, nil, err
 	}
 	h.Alarms, losses = continuedAlarms(q, old, next)
+	if old == next && h.Alarms != nil && slices.Contains(spec.ChangedMembers(q.Spec, built.Spec), "pattern") {
+		h.Alarms, losses = nil, sweep.LossList{{Text: "the old spec is no longer valid, so its alarms cannot be cleared"}}
+	}
 	v.Handover = h
 	built = q.WithVersion(v, catalogue.Building)
 	losses = append(losses, s.losses.OfHandover(q, built, next)...)
