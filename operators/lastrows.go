@@ -70,7 +70,8 @@ func (l *lastRows) begin(h *RowHashes, keys [][]byte) {
 	l.dropUnsaved()
 	l.saved.Fetch(func(yield func([]byte) bool) {
 		for _, key := range keys {
-			if l.split(key); !yield(l.group) {
+			l.split(key)
+			if !yield(l.group) {
 				return
 			}
 		}

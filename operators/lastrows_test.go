@@ -87,7 +87,8 @@ func (m *lastRowsModel) write(r windowRow, final bool) []string {
 	key, withdrawn := [2]int64{r.start, r.group}, r.op == dataflow.Withdraw
 	last, open := m.starts[r.group]
 	written := withdrawn || m.texts[key] != r.text || !open || last < r.start
-	if m.texts[key] = r.text; written {
+	m.texts[key] = r.text
+	if written {
 		m.starts[r.group] = r.start
 	}
 	if final || withdrawn {
@@ -96,7 +97,8 @@ func (m *lastRowsModel) write(r windowRow, final bool) []string {
 			delete(m.starts, r.group)
 		}
 	}
-	switch head := fmt.Sprintf(`{"start":%d,"group":%d,"text":`, r.start, r.group); {
+	head := fmt.Sprintf(`{"start":%d,"group":%d,"text":`, r.start, r.group)
+	switch {
 	case withdrawn:
 		return []string{head + `null,"withdrawn":true}`}
 	case written:

@@ -135,9 +135,7 @@ func (a *applier) transact(index uint64, c *proposal.Txn) (code proposal.Code, b
 	})
 	a.expireLateSummaries(c.Puts)
 	for _, trim := range c.Trims {
-		if trim.First < 0 {
-			a.endSegment(index, trim.ID)
-		}
+		a.endSegment(index, trim)
 		body = wire.AppendUint(body, a.trim(trim))
 	}
 	return proposal.OK, body, nil
@@ -181,11 +179,11 @@ func (a *applier) delete(key string) uint64 {
 	return version
 }
 
-// endSegment begins a new segment in a partition, unless the present one is empty or the entry is being applied again.
-// Replicas need not agree on their segments, so release 0.8 may ignore the request.
-func (a *applier) endSegment(index uint64, id state.PartitionID) {
-	p := a.store.logs[id]
-	if p == nil {
+// endSegment begins a new segment in the partition of a trim with a negative offset, unless the present one is empty or
+// the entry is being applied again. Replicas need not agree on their segments, so an older node may ignore the request.
+func (a *applier) endSegment(index uint64, t state.Trim) {
+	p := a.store.logs[t.ID]
+	if p == nil || t.First >= 0 {
 		return
 	}
 	if end := p.End(); end.Next > end.Segment && end.RaftIndex < log.RaftIndex(index) {

@@ -189,7 +189,8 @@ func TestRemovalOfAnAggregateAfterDeadLetters(t *testing.T) {
 		`"aggregate":{"n":"count()","s":"sum(a)"}`
 	for next, want := range map[string]bool{``: false, `,"total":"sum(a)"`: true} {
 		changes := editOf(t, running, `,"s":"sum(a)"`, next)
-		if changes.NoteDeadLetters(); changes.IsExact(false) != want {
+		changes.NoteDeadLetters()
+		if changes.IsExact(false) != want {
 			t.Errorf("with %q, the edit is exact: %t", next, !want)
 		}
 	}

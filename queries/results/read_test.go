@@ -45,7 +45,9 @@ func TestRead(t *testing.T) {
 	if _, err := b.Transact(t.Context(), bus.Txn{Shard: fakebus.DataShard, Trims: []bus.Trim{{Topic: "$results/1", Before: 2}}}); err != nil {
 		t.Fatal(err)
 	}
-	parts := Parts{{"$results/1", 0, 0, 3}, {"$results/2", 3, 0, 0}, {"$results/3", 3, 0, math.MaxInt64}}
+	parts := Parts{
+		{Topic: "$results/1", rows: 3}, {Topic: "$results/2", Base: 3}, {Topic: "$results/3", Base: 3, rows: math.MaxInt64},
+	}
 	for _, c := range []struct {
 		offset log.Offset
 		limit  int

@@ -232,7 +232,8 @@ func TestDeletionDuringAReplacement(t *testing.T) {
 				b.isDown.Store(false)
 				b.failsReads.Store(false)
 				want := `{"n":14,"c":3}`
-				if err := m.awaitOutcome(time.Minute); !consent {
+				err := m.awaitOutcome(time.Minute)
+				if !consent {
 					wantRowsLost(t, err, "deleted")
 					m.wantNoReplace(next, loss.CodeRows, "deleted")
 					want = `{"n":15}`

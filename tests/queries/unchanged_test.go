@@ -126,7 +126,8 @@ func TestUnchangedRowsAreWrittenOnce(t *testing.T) {
 					added := fmt.Sprint("after ", i)
 					r.count(slices.Concat(keys[:30], []string{added, added})...)
 					written = append(slices.Clip(written), added)
-					if r.wantOnce(written...); t.Failed() {
+					r.wantOnce(written...)
+					if t.Failed() {
 						t.Fatalf("after event %d: %+v", i, r.status("q").Error)
 					}
 				}

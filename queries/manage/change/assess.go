@@ -100,7 +100,9 @@ func (s *Service) Assess(ctx context.Context, how Method, body []byte) (Assessme
 }
 
 // AssessRedefinition is Assess for the Spec of a Redefinition.
-func (s *Service) AssessRedefinition(ctx context.Context, change Redefinition) (_ Assessment, _ spec.Warnings, err error) {
+func (s *Service) AssessRedefinition(
+	ctx context.Context, change Redefinition,
+) (_ Assessment, _ spec.Warnings, err error) {
 	if change.Spec, err = s.unmasked(ctx, change.Spec); err != nil {
 		return Assessment{}, nil, err
 	}

@@ -141,7 +141,7 @@ func (c *cascade) recompute(q *catalogue.Query, text []byte, next *plan.Plan) (*
 		return nil, err
 	}
 	v.ID, v.Shard, c.recomputesRoot = c.ids.Next(), q.Shard, true
-	var f forfeit
+	var f plannedLosses
 	switch possible, err := c.canHandOver(c.ctx, q, q.WithVersion(v, catalogue.Building)); {
 	case err != nil:
 		return nil, err

@@ -179,14 +179,21 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 			return err
 		}
 	}
-	if changes.RewriteGroups() {
-		e.Rewrites++
-	}
-	if to := changes.NewResultSink(); to != nil && to.Resends {
-		e.Resends++
-	}
 	if err := s.compiler.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
+	}
+	return s.recordEdit(ctx, q, e, text, old, next)
+}
+
+// recordEdit gives e the spec text, whose plan next continues the state of old with e.changes.
+func (s *Service) recordEdit(
+	ctx context.Context, q *catalogue.Query, e *editedEntry, text []byte, old, next *plan.Plan,
+) (err error) {
+	if e.changes.RewriteGroups() {
+		e.Rewrites++
+	}
+	if to := e.changes.NewResultSink(); to != nil && to.Resends {
+		e.Resends++
 	}
 	if e.LabelsSeen, err = s.compiler.editedLabelsSeen(ctx, q, old, next); err != nil {
 		return err

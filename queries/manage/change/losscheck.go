@@ -111,14 +111,16 @@ func (c *lossCheck) step(ctx context.Context, q *catalogue.Query, isLast bool) (
 		c.hasBegun = true
 	}
 	leftOut, caughtUp, err := c.compare(q, &old, &own, isLast)
-	switch f.caughtUp = caughtUp; {
+	f.caughtUp = caughtUp
+	switch {
 	case err != nil:
 	case leftOut != "" && mayRefuse:
 		f.refusal = &catalogue.Refusal{
 			Losses: []string{leftOut}, Remedy: remedyFor(c.rejects.example), Inputs: inputsOf(q.Rebuild, c.plan),
 		}
 	case isLast && caughtUp:
-		if f.warnings, err = c.recoveryWarnings(q, &old.Rows, &own.Rows); leftOut != "" {
+		f.warnings, err = c.recoveryWarnings(q, &old.Rows, &own.Rows)
+		if leftOut != "" {
 			f.warnings = append(f.warnings, leftOut)
 		}
 	}

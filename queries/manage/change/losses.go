@@ -12,9 +12,9 @@ import (
 	"leat/queries/stored/catalogue"
 )
 
-// forfeit is what the users of a query lose when it is computed again. All calls that compute a query again find that
-// out with planReplacement or planRebuild, and pass it to check before they store anything.
-type forfeit struct {
+// plannedLosses is what the users of a query lose when it is computed again. Each call that does so gets it from one of
+// the functions in this file, and calls check before it stores anything.
+type plannedLosses struct {
 	action   string         // the subject of a refusal
 	losses   sweep.LossList // these need consent
 	minor    sweep.LossList // these do not
@@ -22,7 +22,7 @@ type forfeit struct {
 }
 
 // check returns the error of loss.Check, or that of sweep.LossList.Err. remedy may be "".
-func (f forfeit) check(ctx context.Context, remedy string) error {
+func (f plannedLosses) check(ctx context.Context, remedy string) error {
 	if err := f.losses.Err(); err != nil && !loss.Allowed(ctx) {
 		return err
 	}
@@ -30,14 +30,15 @@ func (f forfeit) check(ctx context.Context, remedy string) error {
 	return err
 }
 
-func (f forfeit) all() sweep.LossList { return slices.Concat(f.losses, f.minor) }
+func (f plannedLosses) all() sweep.LossList { return slices.Concat(f.losses, f.minor) }
 
 // planReplacement gives v, a new version of q with the plan next, its handover.
 func (s *Service) planReplacement(
 	ctx context.Context, q *catalogue.Query, v *catalogue.Version, next *plan.Plan,
-) (f forfeit, err error) {
+) (f plannedLosses, err error) {
 	f.action = fmt.Sprintf("replacing query %q", q.Name)
-	if v.Handover, f.losses, f.minor, err = s.planHandover(ctx, q, q.WithVersion(*v, catalogue.Building), next); err != nil {
+	v.Handover, f.losses, f.minor, err = s.planHandover(ctx, q, q.WithVersion(*v, catalogue.Building), next)
+	if err != nil {
 		return f, err
 	}
 	rebuilt, err := s.rebuiltDependents(q, v.Handover)
@@ -52,9 +53,9 @@ func (s *Service) planReplacement(
 }
 
 // planRebuild returns what is lost if built, whose plan is next, follows the current version of q without a handover.
-func (s *Service) planRebuild(ctx context.Context, q, built *catalogue.Query, next *plan.Plan) forfeit {
+func (s *Service) planRebuild(ctx context.Context, q, built *catalogue.Query, next *plan.Plan) plannedLosses {
 	bySchemas := s.compiler.lossesBySchemas(ctx, q, next)
-	f := forfeit{
+	f := plannedLosses{
 		action:   fmt.Sprintf("rebuilding query %q", q.Name),
 		losses:   append(s.losses.WithReaders(q, built), bySchemas...),
 		warnings: slices.Concat(s.losses.Warnings(q, built), bySchemas.Warnings(q.Name), s.typeWarnings(ctx, q, next)),
@@ -66,6 +67,6 @@ func (s *Service) planRebuild(ctx context.Context, q, built *catalogue.Query, ne
 }
 
 // planRestart returns what is lost if q starts over.
-func (s *Service) planRestart(q *catalogue.Query) forfeit {
-	return forfeit{action: fmt.Sprintf("restarting query %q", q.Name), losses: s.losses.WithReaders(q, q)}
+func (s *Service) planRestart(q *catalogue.Query) plannedLosses {
+	return plannedLosses{action: fmt.Sprintf("restarting query %q", q.Name), losses: s.losses.WithReaders(q, q)}
 }

@@ -95,7 +95,7 @@ func (s *Service) typeWarnings(ctx context.Context, q *catalogue.Query, next *pl
 }
 
 // rebuildRemedy returns the call that changes q without sending rows twice, or "" if it would not help.
-func rebuildRemedy(q, built *catalogue.Query, f forfeit) string {
+func rebuildRemedy(q, built *catalogue.Query, f plannedLosses) string {
 	if len(f.losses.Lost()) > 0 || built.Shard != q.Shard || hasSpecOf(q, built) {
 		return ""
 	}
@@ -154,7 +154,7 @@ func (s *Service) rebuildOf(q *catalogue.Query) *catalogue.Query {
 }
 
 // isSwitching reports whether the current version of q has yet to follow the one before it. Its difference may take
-// longer, and holds up no further change.
+// longer, and holds up no further change; so this looks at the late rows, which have none.
 func (s *Service) isSwitching(q *catalogue.Query) bool { return s.awaitsOwnPart(q, output.Late) }
 
 // awaitsOwnPart reports whether a log of q has yet to continue with that of its current version.
@@ -168,8 +168,8 @@ func (s *Service) awaitsOwnPart(q *catalogue.Query, of output.Log) bool {
 	return err == nil && parts.Last().ID != q.ID
 }
 
-// withoutRebuild returns the catalogue entry of q with any rebuild in progress cancelled, and without a refusal. It adds
-// the cleanup of the cancelled version to transaction t.
+// withoutRebuild returns the catalogue entry of q with any rebuild in progress cancelled, and without a refusal. It
+// adds the cleanup of the cancelled version to transaction t.
 func (s *Service) withoutRebuild(t *bus.Txn, q *catalogue.Query) catalogue.Entry {
 	e := q.Entry
 	e.Rebuild, e.Refusal = nil, nil

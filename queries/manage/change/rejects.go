@@ -98,7 +98,8 @@ func (c *rejectComparison) hasFurther() bool { return c.further > c.trimmed }
 func (c *rejectComparison) advance(maxBytes int, isNeeded func(*reject) bool) (done bool, err error) {
 	logs, err := c.partitions(c.next)
 	for size := 0; err == nil && maxBytes > 0; maxBytes -= size {
-		switch size = 0; {
+		size = 0
+		switch {
 		case len(c.pending) > 0 && len(c.todo) > 0:
 			size, err = c.search()
 		case len(c.pending) > 0:
@@ -226,7 +227,8 @@ func (c *rejectComparison) endSearch() error {
 	var chosen pendingReject
 	var record []byte
 	for place, p := range c.pending {
-		if c.further++; c.perRow {
+		c.further++
+		if c.perRow {
 			c.further += int64(p.rows - 1)
 		}
 		if chosen.rows == 0 || (p.at < chosen.at) == (c.trimmed == 0) {

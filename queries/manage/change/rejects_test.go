@@ -107,11 +107,13 @@ func TestRejectComparisonInAnyOrder(t *testing.T) {
 		addRejects(t, b, "old", min(1, random.IntN(8)), offset)
 	}
 	for i, offset := range random.Perm(records + further) {
-		if addRejects(t, b, "new", min(1, random.IntN(8)), offset); i%1000 == 0 {
+		addRejects(t, b, "new", min(1, random.IntN(8)), offset)
+		if i%1000 == 0 {
 			finishComparison(t, c)
 		}
 	}
-	if finishComparison(t, c); c.further != further || *c.example.Offset < records {
+	finishComparison(t, c)
+	if c.further != further || *c.example.Offset < records {
 		t.Errorf("found %d rows, such as %v", c.further, c.example)
 	}
 }
@@ -123,7 +125,8 @@ func TestRejectComparisonIsIncremental(t *testing.T) {
 	c, b := newComparison(t, false)
 	for offset := range records {
 		addRejects(t, b, "old", 1, offset)
-		if addRejects(t, b, "new", 1, offset); offset%500 == 499 {
+		addRejects(t, b, "new", 1, offset)
+		if offset%500 == 499 {
 			finishComparison(t, c)
 		}
 	}

@@ -81,7 +81,7 @@ func (r *request) prepareReplace(
 		e.Rebuild.Text, r.rebuilds = originalText(r.body), true
 		return reflect.DeepEqual(e.Rebuild, q.Entry.Rebuild), catalogue.Put(t, e)
 	}
-	var f forfeit
+	var f plannedLosses
 	v, next, err := r.nextVersion(ctx, ids, q.Shard)
 	if err == nil {
 		err = r.readerGuard.checkReadersFit(ctx, q.WithVersion(v, catalogue.Building))

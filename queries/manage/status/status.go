@@ -324,6 +324,18 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 	if s.State != runner.StateRunning {
 		s.Warnings = append(slices.Clip(s.Warnings), sr.stoppedWarnings(q, &saved)...)
 	}
+	sr.addStoredWarnings(&s, q)
+	err = sr.addDependencies(&s, q)
+	if withAges && q.Role == catalogue.Current {
+		sr.addStale(&s, q)
+		sr.addDefinitions(&s, q)
+		s.Warnings = append(slices.Clip(s.Warnings), sr.typeWarnings(q, &s)...)
+	}
+	return s, err
+}
+
+// addStoredWarnings adds the warnings that follow from the catalogue entry of q.
+func (sr *Reader) addStoredWarnings(s *Status, q *catalogue.Query) {
 	s.Warnings = append(slices.Clip(s.Warnings), q.KeyWarnings()...)
 	s.Warnings = append(s.Warnings, authz.CreatorWarnings(q)...)
 	if q.Handover != nil {
@@ -332,13 +344,6 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 	if text := sr.catalogue.PlannerWarning(q); text != "" && !slices.Contains(s.Warnings, text) {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}
-	err = sr.addDependencies(&s, q)
-	if withAges && q.Role == catalogue.Current {
-		sr.addStale(&s, q)
-		sr.addDefinitions(&s, q)
-		s.Warnings = append(slices.Clip(s.Warnings), sr.typeWarnings(q, &s)...)
-	}
-	return s, err
 }
 
 // typeWarnings returns the warnings about the column types and the schemas of a query with the status s.
