@@ -187,6 +187,26 @@ type fullDisk struct{ *fakebus.Storage }
 
 func (fullDisk) Spare() int64 { return 0 }
 
+// TestStateOfAReplacementOnAFullDisk: the state of the new spec counts too, even if it writes no row.
+func TestStateOfAReplacementOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{})
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Storage = fullDisk{b.Storage()} })
+		defer m.stop()
+		m.create(named("q", `"source":{"topic":"in"}`))
+		for i := range 400 {
+			querytest.Append(t, b, 0, fmt.Sprintf(`{"k":"%d."}`, 1000+i))
+		}
+		settle()
+		_, err := m.startReplacing(named("q", `"source":{"topic":"in"},"group_by":[{"long":"repeat(k, 10000)"}],`+
+			`"aggregate":{"n":"count()"},"having":"n > 1"`+keepsGroups))
+		if s := m.status("q"); err != nil || s.Rebuild == nil || !strings.Contains(s.Rebuild.Error, "the disk is almost full") {
+			t.Errorf("%v, rebuild %+v", err, s.Rebuild)
+		}
+	})
+}
+
 // TestReplacementOnAFullDisk: a replacement is refused if it needs much space, and leaves nothing behind.
 func TestReplacementOnAFullDisk(t *testing.T) {
 	t.Parallel()
