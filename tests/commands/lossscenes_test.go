@@ -86,6 +86,10 @@ var lossScenes = []lossScene{
 	{name: "query whose receiver is down", ways: deleteQuery, refusal: `yet to write 2 of its rows`,
 		setup: withTopic + `query '{"name":"q","source":{"topic":"in"},"sink":{"webhook":"http://127.0.0.1:1/"}}'; rows 'TABLE q'`,
 		check: `rows 'TABLE q'`, want: bothRecords},
+	{name: "query whose former receiver is down", ways: deleteQuery[:1], refusal: `earlier spec has yet to write 2`,
+		setup: withTopic + `query '{"name":"q","source":{"topic":"in"},"sink":{"webhook":"http://127.0.0.1:1/"}}'; rows 'TABLE q'; ` +
+			`echo '{"name":"q","source":{"topic":"in"},"sink":{"topic":"out"}}' | leat query edit q -f - --replace`,
+		check: `rows 'TABLE q'`, want: bothRecords},
 	{name: "query with a view", setup: withCopy + `leat sql 'CREATE VIEW v AS TABLE q'`, ways: deleteQuery,
 		refusal: `view "v"`, check: `rows 'TABLE v'`, want: bothRecords},
 	{name: "query with a reader", setup: withCopy + `query '{"name":"r","source":{"query":"q"}}'`, final: true,

@@ -14,6 +14,7 @@ import (
 	"leat/queries/sink"
 	"leat/queries/spec/sqltable"
 	"leat/queries/stored/catalogue"
+	"leat/queries/stored/checkpoint"
 )
 
 // DrainTime is how long Delete waits for the sinks of a query.
@@ -86,7 +87,7 @@ func (s *Service) checkDrained(
 func (s *Service) drain(
 	ctx context.Context, q *catalogue.Query, sinks []sink.Sink, dryRun bool,
 ) (unwritten []string, _ error) {
-	if len(sinks) == 0 {
+	if len(sinks) == 0 && len(q.Earlier) == 0 {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, DrainTime)
@@ -126,7 +127,10 @@ func (s *Service) drain(
 // write. fails means that the last attempt of one of these sinks has failed.
 func (s *Service) unwritten(
 	q *catalogue.Query, ends map[output.Log]log.Offset,
-) (texts []string, fails bool, _ error) {
+) (texts []string, fails bool, err error) {
+	if texts, err = s.unwrittenOfFormerSinks(q); err != nil {
+		return nil, false, err
+	}
 	for _, to := range q.Sinks {
 		end, isDrained := ends[to.Log]
 		if !isDrained {
@@ -154,6 +158,32 @@ func (s *Service) unwritten(
 		texts = append(texts, text)
 	}
 	return texts, fails, nil
+}
+
+// unwrittenOfFormerSinks describes the rows that the sinks of replaced versions have yet to write, if q has other sinks.
+func (s *Service) unwrittenOfFormerSinks(q *catalogue.Query) (texts []string, _ error) {
+	for _, v := range q.Earlier {
+		for _, to := range v.Sinks {
+			if now := q.SinkOf(to.Log); v.Settled != nil || now != nil && now.String() == to.String() {
+				continue
+			}
+			saved, _, err := checkpoint.Load(s.docs, v.Shard, v.ID)
+			if err != nil {
+				return nil, err
+			}
+			progress, err := s.catalogue.SinkProgress(v, &to)
+			if err != nil {
+				return nil, err
+			}
+			if !v.GetsBackfill(&to) {
+				progress.Done = max(progress.Done, v.BackfillEnd(&saved, to.Log))
+			}
+			if rows := saved.Ends[to.Log] - progress.Done; rows > 0 {
+				texts = append(texts, fmt.Sprintf("sink %s of an earlier spec has yet to write %d of its rows", to, rows))
+			}
+		}
+	}
+	return texts, nil
 }
 
 // backlog returns how many rows a sink has yet to write before an offset in the log of q's current version. It
