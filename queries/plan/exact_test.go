@@ -35,11 +35,28 @@ func editOf(t *testing.T, members string, texts ...string) statecompat.Changes {
 	return Compare(old, next, false)
 }
 
+const always, unread, never = "exact", "exact without readers", "not exact"
+
+// exactCase replaces old by next in the members of a spec.
+type exactCase struct{ want, members, old, next string }
+
+func checkExactness(t *testing.T, cases []exactCase) {
+	for _, c := range cases {
+		changes, got := editOf(t, c.members, c.old, c.next), never
+		if changes.IsExact(true) {
+			got = always
+		} else if changes.IsExact(false) {
+			got = unread
+		}
+		if got != c.want {
+			t.Errorf("%s\nwith %s for %s is %s, want %s: %+v", c.members, c.next, c.old, got, c.want, changes)
+		}
+	}
+}
+
 func TestExactEdits(t *testing.T) {
 	t.Parallel()
 	const (
-		always, unread, never = "exact", "exact without readers", "not exact"
-
 		source   = `"source":{"topic":"orders","event_time":"t","idle_timeout":"1m"}`
 		filtered = source + `,"filter":"a > 1","select":{"a":"a"}`
 		running  = source + `,"filter":"a > 1","group_by":["k"],"aggregate":{"n":"count()","s":"sum(a)"},` +
@@ -55,19 +72,12 @@ func TestExactEdits(t *testing.T) {
 		distinct = source + `,"distinct":{"by":"k","within":"1h"},"select":{"*":true,"x":"a + 1"}`
 		table    = `"source":ORDERS,"group_by":["k"],"aggregate":{"s":"sum(a)"}`
 	)
-	sums := inSQL("SELECT k, sum(a) AS s, avg(b) AS m FROM o WHERE a > 1 GROUP BY k HAVING sum(a) > 5")
-	total := inSQL("SELECT count(*) AS n, sum(a) AS s FROM o")
-	leaders := inSQL("SELECT k, count(*) AS n, sum(a) AS s FROM o GROUP BY k ORDER BY n DESC LIMIT 3")
-	nested := inSQL("SELECT k, sum(x) AS s, max(y) AS m FROM (SELECT k, a + 1 AS x, b * 2 AS y FROM o) AS i GROUP BY k")
-	hours := inSQL("SELECT window_start, sum(a) AS s FROM TUMBLE(o, t, INTERVAL '1 hour') GROUP BY window_start")
-	for _, c := range []struct{ want, members, old, next string }{
+	checkExactness(t, []exactCase{
 		{unread, filtered, "a > 1", "a > 2"},
 		{unread, filtered, `{"a":"a"}`, `{"b":"b"}`},
 		{unread, filtered, "idle_timeout", "max_delay"},
 		{always, filtered, "a > 1", "(a>1)"},
 		{always, filtered, `"filter"`, `"sink":{"topic":"weeks"},"filter"`},
-		{unread, inSQL("SELECT a FROM o WHERE a > 1"), "a > 1", "b > 1"},
-
 		{always, running, `"1s"`, `"5s"`},
 		{always, running, `"emit"`, `"max_disk_bytes":"1GiB","results":{"max_bytes":"1GiB"},"emit"`},
 		{always, running, `"emit"`, `"sink":{"topic":"weeks"},"on_error":"stop","emit"`},
@@ -88,7 +98,6 @@ func TestExactEdits(t *testing.T) {
 		{never, expiring, `"emit"`, `"having":"n > 1","emit"`},
 		{always, staged, `"s":`, `"total":`},
 		{never, staged, "a + 1", "a + 2"},
-
 		{always, windows, "n + 1", "(n+1)"},
 		{never, windows, "n + 1", "n + 2"},
 		{never, windows, `"m":`, `"x":`},
@@ -105,7 +114,18 @@ func TestExactEdits(t *testing.T) {
 		{never, distinct, "a + 1", "a + 2"},
 		{never, table, `"s":`, `"total":`},
 		{always, table, `"group_by"`, `"max_disk_bytes":"1GiB","group_by"`},
+	})
+}
 
+func TestExactEditsOfSQL(t *testing.T) {
+	t.Parallel()
+	sums := inSQL("SELECT k, sum(a) AS s, avg(b) AS m FROM o WHERE a > 1 GROUP BY k HAVING sum(a) > 5")
+	total := inSQL("SELECT count(*) AS n, sum(a) AS s FROM o")
+	leaders := inSQL("SELECT k, count(*) AS n, sum(a) AS s FROM o GROUP BY k ORDER BY n DESC LIMIT 3")
+	nested := inSQL("SELECT k, sum(x) AS s, max(y) AS m FROM (SELECT k, a + 1 AS x, b * 2 AS y FROM o) AS i GROUP BY k")
+	hours := inSQL("SELECT window_start, sum(a) AS s FROM TUMBLE(o, t, INTERVAL '1 hour') GROUP BY window_start")
+	checkExactness(t, []exactCase{
+		{unread, inSQL("SELECT a FROM o WHERE a > 1"), "a > 1", "b > 1"},
 		{always, sums, "AS s", "AS total"},
 		{always, sums, ", avg(b) AS m", ""},
 		{always, sums, "avg(b) AS m", "avg(b) * 2 AS m"},
@@ -123,17 +143,7 @@ func TestExactEdits(t *testing.T) {
 		{never, nested, "a + 1", "a + 2"},
 		{always, hours, "sum(a)", "SUM(a)"},
 		{never, hours, "AS s", "AS total"},
-	} {
-		changes, got := editOf(t, c.members, c.old, c.next), never
-		if changes.IsExact(true) {
-			got = always
-		} else if changes.IsExact(false) {
-			got = unread
-		}
-		if got != c.want {
-			t.Errorf("%s\nwith %s for %s is %s, want %s: %+v", c.members, c.next, c.old, got, c.want, changes)
-		}
-	}
+	})
 }
 
 // TestEditsOfTheKeyFields: an edit withdraws no row, so it is exact only if the same fields tell the results apart.
