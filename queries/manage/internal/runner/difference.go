@@ -17,7 +17,7 @@ import (
 func (u *Runner) differenceTasks(q *catalogue.Query) (tasks []supervisor.Task[struct{}]) {
 	versions := q.WithEarlier()
 	for i, v := range versions[1:] {
-		if !v.HasDifference() {
+		if !v.HasDifference() || versions[i].Settled != nil { // a version is settled only after the next difference
 			continue
 		}
 		task := difference.Task{Topics: u.topics, Docs: u.docs, Old: versions[i], Next: v, Turn: u.comparing}
