@@ -96,6 +96,9 @@ type Config struct {
 	// Halt is closed to make the job commit all that it can emit, and end with ErrHalted. A job with a Predecessor first
 	// takes over. It may be nil.
 	Halt <-chan struct{}
+	// HasSuccessor reports whether another job on this node is preparing to take over. Unless this job has a backlog, its
+	// keyed state then spills first. It may be nil.
+	HasSuccessor func() bool
 	// Hurry is for a job that has to emit all its changes before a query that it reads can be replaced.
 	Hurry Hurry
 	// AtCut is called on the job's goroutine with each cut at which the job has emitted its changes. It must not block,

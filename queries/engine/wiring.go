@@ -44,9 +44,11 @@ func (j *Job) connectData(c *Config) {
 		ID: c.ID, Query: c.Plan.Name, Shard: c.Shard, Topics: c.Topics, Docs: c.Docs, Clock: c.Clock,
 		Owner: c.Owner, Logger: c.Options.Logger,
 	})
+	hasSuccessor := c.HasSuccessor
 	j.state = state.New(state.Config{
 		Plan: c.Plan, Topics: c.Topics, Logs: j.store, Account: account, HoldCopy: c.HoldCopy,
 		Transient: c.Transient,
+		GivesWay:  func() bool { return hasSuccessor != nil && hasSuccessor() && !j.flow.hasBacklog() },
 	})
 	j.topicWatch = input.TopicWatch{Plan: c.Plan, Topics: c.Topics, Saved: &j.store.Saved}
 	j.workers = workers{flow: &j.flow}

@@ -28,6 +28,7 @@ type Budget struct {
 	reserved, lent int64
 	requests       []*shareRequest // the jobs' memory requests for keyed state, which do not count as reservations
 	wanted         int64           // total bytes requested for keyed state
+	borrowed       int64           // the sum of shareRequest.borrowed
 	ahead          int             // the number of jobs that are prefetching input batches
 }
 
@@ -77,6 +78,7 @@ type reservation struct {
 	lent        int64         // the reserved bytes that other jobs may take: all if the job is preemptible, otherwise 0
 	preemptible func() bool   // reports whether other jobs may take this memory; nil means never
 	request     *shareRequest // the job's request for memory for keyed state; nil until Share is called
+	givesWay    bool          // see GiveWay
 }
 
 // resize sets the size of the reservation, in bytes, and returns the total that other jobs have reserved. If the budget
@@ -102,7 +104,7 @@ func (r *reservation) resize(bytes int64) (others int64, ok bool) {
 	b.pinned.Add(bytes - r.bytes)
 	b.reserved, r.bytes = others+bytes, bytes
 	b.lent, r.lent = lent+lend, lend
-	if b.wanted > b.shared() {
+	if b.wanted+b.borrowed > b.shared() {
 		b.divide(r.request)
 	}
 	return others, true

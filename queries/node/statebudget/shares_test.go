@@ -54,3 +54,35 @@ func TestRestingJobIsAskedForItsMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestJobsThatGiveWayKeepOnlySpareMemory(t *testing.T) {
+	t.Parallel()
+	const mib = 1 << 20
+	b := New(300*mib, nil)
+	first, second, next := reservation{budget: b}, reservation{budget: b}, reservation{budget: b}
+	expect := func(when string, r *reservation, wanted, held, share int64) {
+		t.Helper()
+		if got := r.Share(wanted*mib, held*mib) / mib; got != share {
+			t.Errorf("%s: the share is %d MiB, want %d", when, got, share)
+		}
+	}
+	first.GiveWay(true)
+	second.GiveWay(true)
+	expect("alone", &first, 80, 80, 200)
+	expect("beside another that gives way", &second, 80, 80, 120)
+	expect("all fit", &next, 40, 40, 184)
+	if len(first.Pressure()) > 0 {
+		t.Error("a job is asked for memory that nobody needs")
+	}
+	expect("they no longer fit", &next, 70, 70, 184)
+	if len(first.Pressure()) == 0 {
+		t.Error("a job is not asked for the memory that it has borrowed")
+	}
+	expect("the rest", &first, 80, 80, 50)
+	second.Release()
+	expect("the rest after a release", &first, 80, 50, 130)
+	expect("nothing is spare", &next, 500, 70, 192)
+	expect("nothing is spare", &first, 80, 50, 8)
+	first.GiveWay(false)
+	expect("it no longer gives way", &first, 500, 8, 100)
+}

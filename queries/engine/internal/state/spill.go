@@ -91,6 +91,7 @@ func (k *Keyed) setAllowance(demand, usage int64) {
 		own = min(own, k.options.KeyedMemory)
 	}
 	own = min(own, k.ceiling.Adjust(usage))
+	k.Account.GiveWay(spillable == 0 && k.GivesWay != nil && k.GivesWay()) // windows and joins are costly to convert
 	k.allowance = min(own, k.Account.Share(min(own, demand), usage))
 	k.limitIndexes()
 }

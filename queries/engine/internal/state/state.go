@@ -23,6 +23,8 @@ type Config struct {
 	// HoldCopy acquires the on-disk store for evicted keyed state. If it is nil or returns nil, all state has to fit in
 	// memory. It is a callback because the node owns the store, and only a query with keyed state acquires one.
 	HoldCopy func() Copy
+	// GivesWay reports whether the keyed state should leave memory to other jobs if that is short. It may be nil.
+	GivesWay func() bool
 	// Transient is true if no job will resume from this job's checkpoints. Keyed state is then not saved.
 	Transient bool
 }

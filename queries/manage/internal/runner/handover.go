@@ -27,6 +27,7 @@ type handover struct {
 	askToHalt func()
 	halted    atomic.Bool // the job has ended, and this run commits no more epochs
 
+	hasSuccessor     atomic.Bool
 	predecessorHalts atomic.Bool
 	skipsDeleted     atomic.Bool // the version has yet to replace its predecessor, and may lose records
 	lastPass         atomic.Pointer[engine.Pass]
@@ -53,6 +54,7 @@ func newHandover() *handover {
 
 // update applies the latest catalogue entry of the run's version, and the demand of the queries that it reads.
 func (h *handover) update(q *catalogue.Query, d demand) {
+	h.hasSuccessor.Store(q.Rebuild != nil && q.Rebuild.Handover != nil)
 	h.predecessorHalts.Store(q.Handover != nil && q.Handover.Halt)
 	h.skipsDeleted.Store(q.Role == catalogue.Building && q.Handover != nil && q.Handover.AllowLoss)
 	h.mustMarkHalt.Store(d == demandHalt)
@@ -74,7 +76,7 @@ func (h *handover) setWriterHalts(halts bool) {
 
 // configure connects a job with h.
 func (h *handover) configure(c *engine.Config) {
-	c.Halt, c.AtCut = h.halt, h.lastCut.Store
+	c.Halt, c.AtCut, c.HasSuccessor = h.halt, h.lastCut.Store, h.hasSuccessor.Load
 	c.Hurry = engine.Hurry{Wanted: h.writerHalts.Load, Changed: h.writerHalted}
 }
 
