@@ -189,5 +189,6 @@ func (k *Keyed) needsCommit(behind bool) bool {
 	const noticeable = 1 << 20 // the change in memory use, in bytes, above which the saved statistics are outdated
 	grown := now.MemoryBytes - saved.MemoryBytes
 	outdated := saved.Partial != now.Partial || max(grown, -grown) > noticeable
-	return k.compacting || saved.Backlog && !now.Backlog || outdated && !k.CanFill()
+	// Fill comes first. A compaction of a partial state writes the entries in memory twice, and begins again after Fill.
+	return saved.Backlog && !now.Backlog || (k.compacting || outdated) && !k.CanFill()
 }

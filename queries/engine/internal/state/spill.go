@@ -91,10 +91,12 @@ func (k *Keyed) setAllowance(demand, usage int64) {
 		own = min(own, k.options.KeyedMemory)
 	}
 	own = min(own, k.ceiling.Adjust(usage))
-	k.Account.GiveWay(spillable == 0 && k.GivesWay != nil && k.GivesWay()) // windows and joins are costly to convert
+	k.Account.GiveWay(spillable == 0 && k.givesWay()) // windows and joins are costly to convert
 	k.allowance = min(own, k.Account.Share(min(own, demand), usage))
 	k.limitIndexes()
 }
+
+func (k *Keyed) givesWay() bool { return k.GivesWay != nil && k.GivesWay() }
 
 // room returns the memory available to keyed state: k.allowance minus the window, session and join state that can
 // spill. The state of an operator that is emitting rows is not subtracted, because it is about to be freed.
@@ -134,8 +136,9 @@ func (k *Keyed) Evict(ctx context.Context) error {
 	return nil
 }
 
-// CanFill reports whether there is enough free memory for Fill to load evicted entries back from disk.
-func (k *Keyed) CanFill() bool { return k.spills() && k.store.CanFill(k.room()) }
+// CanFill reports whether there is enough free memory for Fill to load evicted entries back from disk. That is not
+// worthwhile for a state that gives way.
+func (k *Keyed) CanFill() bool { return k.spills() && !k.givesWay() && k.store.CanFill(k.room()) }
 
 // Fill loads a batch of evicted entries back into memory, if there is room. Once no entry is evicted, lookups no longer
 // read the disk.
