@@ -9,7 +9,6 @@ import (
 	"leat/connectors"
 	"leat/internal/fault"
 	"leat/queries/manage"
-	"leat/queries/manage/change"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
@@ -32,8 +31,8 @@ func (b *laggingBus) Barrier(context.Context, uint64, ...string) error {
 func TestSpecAtLaggingNode(t *testing.T) {
 	t.Parallel()
 	const text = `{"name":"q","source":{"topic":"in"},"filter":"v > 1"}`
-	for name, call := range map[string]func(*change.Service, context.Context, []byte) (string, spec.Warnings, bool, error){
-		"create": (*change.Service).Create, "edit": (*change.Service).Edit, "rebuild": (*change.Service).Rebuild,
+	for name, call := range map[string]func(changes, context.Context, []byte) (string, spec.Warnings, bool, error){
+		"create": changes.Create, "edit": changes.Edit, "rebuild": changes.Rebuild,
 	} {
 		b := &laggingBus{Bus: querytest.Bus(t, nil)}
 		m := manage.NewManager(manage.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}})
@@ -43,7 +42,7 @@ func TestSpecAtLaggingNode(t *testing.T) {
 			}
 		}
 		b.pending.Store(new(func() { _ = b.DeleteTopic(t.Context(), "in") }))
-		_, _, _, err := call(m.Changes, t.Context(), []byte(strings.Replace(text, "1", "2", 1)))
+		_, _, _, err := call(changes{m.Changes}, t.Context(), []byte(strings.Replace(text, "1", "2", 1)))
 		if f := fault.As(err); f == nil || f.Detail["problems"] == nil {
 			t.Errorf("%s of a query whose topic has been deleted: %v", name, err)
 		}

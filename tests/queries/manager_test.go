@@ -42,7 +42,8 @@ const (
 // managed is a manager that runs in a bubble of synctest.
 type managed struct {
 	*manage.Manager
-	config manage.ManagerConfig
+	Changes changes
+	config  manage.ManagerConfig
 	// catalogue reads and changes the stored queries directly, as another node would.
 	catalogue *catalogue.Catalogue
 	t         *testing.T
@@ -61,7 +62,7 @@ func startManager(t *testing.T, b *fakebus.Bus, owner string, options ...func(*m
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- m.Run(ctx) }()
-	return &managed{Manager: m, config: c, catalogue: catalogueOf(&c), t: t, bus: b, stop: func() {
+	return &managed{Manager: m, Changes: changes{m.Changes}, config: c, catalogue: catalogueOf(&c), t: t, bus: b, stop: func() {
 		cancel()
 		if err := <-done; err != nil {
 			t.Errorf("Run: %v", err)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"leat/queries/manage/change"
 )
 
 func TestSelectRightAfterAnEdit(t *testing.T) {
@@ -40,7 +42,7 @@ func TestSelectRightAfterAnEditOfTheSpec(t *testing.T) {
 	n.create(fmt.Sprintf(spec, 0))
 	for i := range 10 {
 		n.want(`TABLE v`, "x|1")
-		if _, _, _, err := n.manager.Changes.Edit(t.Context(), fmt.Appendf(nil, spec, i+1)); err != nil {
+		if _, err := n.manager.Changes.Change(t.Context(), change.ByEdit, fmt.Appendf(nil, spec, i+1)); err != nil {
 			t.Fatal(err)
 		}
 	}

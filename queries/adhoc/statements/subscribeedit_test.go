@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/queries/manage/change"
 	"leat/queries/results/view"
 	"leat/queries/sql"
 	"leat/queries/sql/settings"
@@ -98,9 +99,11 @@ func TestSubscriptionsAfterAChange(t *testing.T) {
 			var err error
 			switch c.change {
 			case "edit":
-				_, warnings, _, err = n.manager.Changes.Edit(t.Context(), spec)
+				var edit change.Changed
+				edit, err = n.manager.Changes.Change(t.Context(), change.ByEdit, spec)
+				warnings = edit.Warnings
 			case "rebuild":
-				_, _, _, err = n.manager.Changes.Rebuild(t.Context(), spec)
+				_, err = n.manager.Changes.Change(t.Context(), change.ByRebuild, spec)
 			default:
 				_, err = n.Run(t.Context(), Request{SQL: "DROP MATERIALIZED VIEW v; CREATE MATERIALIZED VIEW v AS " + changed})
 			}
@@ -136,7 +139,7 @@ func TestSubscriptionIgnoresColumnsThatItDoesNotRead(t *testing.T) {
 			ended <- n.ExecutePrepared(t.Context(), r, &Prepared{Statement: parsed[0]}, rowStream(func() {}))
 		}()
 		time.Sleep(time.Second) // of the bubble
-		_, _, _, err = n.manager.Changes.Edit(t.Context(), []byte(`{"name":"v","sql":"SELECT k, count(*) AS m FROM s GROUP BY k"}`))
+		_, err = n.manager.Changes.Change(t.Context(), change.ByEdit, []byte(`{"name":"v","sql":"SELECT k, count(*) AS m FROM s GROUP BY k"}`))
 		n.want(`INSERT INTO s VALUES (2), (3)`, "INSERT 0 2")
 		if failure := <-ended; err != nil || failure != nil {
 			t.Errorf("the edit returns %v, and the subscription %v", err, failure)

@@ -2,6 +2,8 @@
 // them. It compiles specs and writes the catalogue. It runs no jobs: on each node, package runner starts and stops jobs
 // to match the catalogue.
 //
+// choose.go picks the method for a new spec, losses.go checks it, and handover.go describes a replacement.
+//
 // A new definition of a table or a view can break its readers, and that must be known before anything changes:
 //
 //  1. The Redefinition is applied to a forecast, an in-memory overlay of the catalogue, and each dependent view is

@@ -19,20 +19,12 @@ import (
 	"leat/queries/stored/checkpoint"
 )
 
-// Edit replaces the spec of a query, and keeps its state, results and sinks. The new spec processes the rows after the
-// last committed epoch. If the query already has this spec, Edit updates only the spec's comments and white space,
-// leaves the job running, and returns existing == true.
+// prepareEdit is the transaction of ByEdit, which keeps the state, the results and the sinks. The new spec processes
+// the rows after the last committed epoch. If the query already has it, only its comments and white space are stored,
+// and the job keeps running.
 //
-// Errors have a fault.Kind. Besides errors in the spec, Edit returns NotFound "unknown_query", and Conflict
-// "state_incompatible" if the query cannot keep its state with the new spec. The error's detail "differences" then
+// It returns Conflict "state_incompatible" if the query cannot keep its state. The error's detail "differences" then
 // lists JSON pointers to the incompatible parts of the spec.
-func (s *Service) Edit(
-	ctx context.Context, body []byte,
-) (name string, warnings spec.Warnings, existing bool, err error) {
-	return s.change(ctx, ByEdit, body)
-}
-
-// prepareEdit is the transaction of Edit.
 func (r *request) prepareEdit(ctx context.Context, t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 	if r.existing = len(spec.ChangedMembers(q.Spec, r.text)) == 0; r.existing && q.Rebuild == nil {
 		return putText(t, q, r.body)

@@ -21,7 +21,7 @@ import (
 
 type nodeKey struct{}
 
-// OnNode returns a context in which Create, Rebuild and Restart put the query on the named node. If name is empty, they
+// OnNode returns a context in which Create, Restart and ByRebuild put a query on the named node. If name is empty, they
 // choose the node by load.
 func OnNode(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, nodeKey{}, name)

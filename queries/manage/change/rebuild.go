@@ -18,32 +18,21 @@ import (
 // unless the caller requests another node with OnNode. A rebuild has three phases. Each is a transaction, and any
 // amount of time may pass between them:
 //
-//	Rebuild   puts the new version into the catalogue, so that its job starts
+//	start     puts the new version into the catalogue, so that its job starts
 //	replace   makes the new version current once it has caught up; the job of the old version is stopped
 //	Retire    records the end offsets of the old logs; consumers then continue in the logs of the new version
 //
-// Rebuild performs the first phase, and the rebuilder the other two. Afterwards, package sweep deletes the stale
-// keys from the target of a keyed sink. Replace adds a handover to these phases, see handover.go.
+// The request performs the first phase, and the rebuilder the other two. Afterwards, package sweep deletes the stale
+// keys from the target of a keyed sink. A replacement adds a handover to these phases, see handover.go.
 
-// Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
-// continues to run until the new one has caught up. The spec may be the one that the query already has.
+// prepareRebuild is the transaction of ByRebuild. The spec may be the one that the query already has. Deployment
+// scripts resend unchanged specs, so the refusal of such a rebuild is only a warning.
 //
-// Deployment scripts resend unchanged specs. So if the rebuild of an unchanged spec is refused, that is only a warning.
+// If a rebuild with the same spec is in progress, it continues, or is restarted if it has failed. Sending the spec of
+// the current version cancels a rebuild in progress, unless source tables have changed since.
 //
-// If a rebuild with the same spec is in progress, it continues, and existing is true. If that rebuild has failed, it is
-// restarted. Sending the spec of the current version cancels a rebuild in progress, unless source tables have changed
-// since.
-//
-// Errors have a fault.Kind. Besides errors in the spec, Rebuild returns NotFound "unknown_query", Conflict
-// "query_has_readers" if the spec would break a downstream query, and the error of loss.Check if records are gone or a
-// sink would get rows twice.
-func (s *Service) Rebuild(
-	ctx context.Context, body []byte,
-) (name string, warnings spec.Warnings, existing bool, err error) {
-	return s.change(ctx, ByRebuild, body)
-}
-
-// prepareRebuild is the transaction of Rebuild.
+// It returns Conflict "query_has_readers" if the spec would break a downstream query, and the error of loss.Check if
+// records are gone or a sink would get rows twice.
 func (r *request) prepareRebuild(
 	ctx context.Context, t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query,
 ) (done bool, err error) {

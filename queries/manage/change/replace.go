@@ -23,21 +23,7 @@ import (
 	"leat/queries/stored/checkpoint"
 )
 
-// Replace is like Rebuild, but the new version takes over where the current one ends, see handover.go. The results and
-// the sinks without a key therefore get no row twice, and miss none. A paused query is replaced too, and stays paused.
-//
-// If the query already has the spec, a rebuild with another spec is cancelled. Otherwise the query is replaced only if
-// that may change its rows and loses none.
-//
-// Besides the errors of Rebuild, there are two of kind Conflict. "rows_lost" means that rows would be lost or repeated;
-// consent (loss.Allowed) turns that into warnings. "not_replaceable" means that no handover is possible.
-func (s *Service) Replace(
-	ctx context.Context, body []byte,
-) (name string, warnings spec.Warnings, existing bool, err error) {
-	return s.change(ctx, ByReplace, body)
-}
-
-// checkReplace makes the checks of Replace that do not depend on the query.
+// checkReplace makes the checks of ByReplace that do not depend on the query.
 func (r *request) checkReplace(ctx context.Context) error {
 	if node := requestedNode(ctx); node != "" {
 		return errNotMoved(r.name, node)
@@ -49,7 +35,13 @@ func (r *request) checkReplace(ctx context.Context) error {
 const lookupsRepeated = "the new spec looks up the present values for all earlier records, so its rows may differ " +
 	"where keys have been changed or deleted since"
 
-// prepareReplace is the transaction of Replace.
+// prepareReplace is the transaction of ByReplace. That is a rebuild whose new version takes over where the current one
+// ends, see handover.go. A paused query is replaced too, and stays paused.
+//
+// If the query already has the spec, a rebuild with another spec is cancelled. Otherwise the query is replaced only if
+// that may change its rows and loses none.
+//
+// Besides the errors of prepareRebuild, it returns Conflict "not_replaceable" if no handover is possible.
 func (r *request) prepareReplace(
 	ctx context.Context, t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query,
 ) (done bool, err error) {

@@ -75,8 +75,9 @@ type outcome struct {
 	pending  *pendingEdit        // may be nil
 }
 
-// Change gives the query that is named in body that spec. Edit, Replace and Rebuild describe their methods. Cheapest
-// has the errors of Replace, and Conflict "has_dependents" if a query or a view would break.
+// Change gives the query that is named in body that spec. Errors have a fault.Kind. Besides errors in the spec and
+// NotFound "unknown_query", prepareEdit, prepareReplace and prepareRebuild list those of their methods. Cheapest has
+// the errors of ByReplace, and Conflict "has_dependents" if a query or a view would break.
 func (s *Service) Change(ctx context.Context, how Method, body []byte) (Changed, error) {
 	if how == Cheapest {
 		return s.changeCheaply(ctx, body)
@@ -94,14 +95,6 @@ func (s *Service) Change(ctx context.Context, how Method, body []byte) (Changed,
 		r.notes = append(r.notes, s.awaitEdit(ctx, r.pending)...)
 	}
 	return Changed{r.name, r.method(), append(r.warnings, r.notes...), r.existing}, nil
-}
-
-// change returns the results of Change as those of Create.
-func (s *Service) change(
-	ctx context.Context, how Method, body []byte,
-) (name string, warnings spec.Warnings, existing bool, err error) {
-	c, err := s.Change(ctx, how, body)
-	return c.Name, c.Warnings, c.Existing, err
 }
 
 // method returns the method that a finished request has used.

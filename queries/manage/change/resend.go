@@ -16,20 +16,20 @@ import (
 // Deployment scripts resend all their specs each time they run. That has to succeed even if a spec would now be refused
 // for a new query, because a topic, a schema, a node setting or a validation rule has changed since.
 
-// resend identifies the API call (Create, Edit or Rebuild) through which a client has resent a query's existing spec.
+// resend identifies the API call through which a client has resent a query's existing spec.
 type resend uint8
 
 const (
 	// resendCreate is a Create call. It leaves the query unchanged.
 	resendCreate resend = iota
-	// resendEdit is an Edit call. It stores the spec's comments and white space, and cancels any rebuild in progress.
+	// resendEdit is an edit. It stores the spec's comments and white space, and cancels any rebuild in progress.
 	resendEdit
-	// resendRebuild is a Rebuild call. It stores the spec's comments and white space. It cancels a rebuild in progress
+	// resendRebuild is a rebuild. It stores the spec's comments and white space. It cancels a rebuild in progress
 	// only if that rebuild has a different spec.
 	resendRebuild
 )
 
-// handleResend finishes a Create, Edit or Rebuild whose spec failed to compile; refusal is the compile error. If the
+// handleResend finishes a creation or a change whose spec failed to compile; refusal is the compile error. If the
 // query already has this spec, the call succeeds without starting a rebuild, and the compile error becomes warnings. If
 // the spec is new, handleResend returns the compile error.
 func (r *request) handleResend(
@@ -42,7 +42,7 @@ func (r *request) handleResend(
 		return "", nil, false, refusal
 	}
 	name = root.Member("name").Value.Str
-	// outcome is a warning that explains why no rebuild is running, or "". Only a Rebuild call returns it.
+	// outcome is a warning that explains why no rebuild is running, or "". Only a rebuild returns it.
 	var outcome string
 	err = r.transact(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		q, err := r.catalogue.Find(name)
