@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/loss"
 	"leat/queries/manage/change"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
@@ -54,7 +56,9 @@ func (e *execution) redefine(ctx context.Context, kind sql.ObjectKind, change ch
 		action = result.Method.Action()
 	}
 	e.audit(action, object{kind, change.Name}, err)
-	if err != nil {
+	if err != nil && e.converged == nil {
+		return asStatementError(err)
+	} else if err != nil {
 		return err
 	}
 	for _, name := range result.Rebuilt {
@@ -72,7 +76,7 @@ func (e *execution) redefine(ctx context.Context, kind sql.ObjectKind, change ch
 	}
 	err = e.awaitSwitch(ctx, result.Awaited)
 	if err == nil {
-		err = e.queries.Changes.Refusal(result.Awaited)
+		err = asStatementError(e.queries.Changes.Refusal(result.Awaited))
 	}
 	for _, name := range result.Awaited {
 		e.warn(AudienceOf(e.Guard, e.queries).Texts(e.queries.Changes.ReplacementWarnings(name))...)
@@ -83,6 +87,16 @@ func (e *execution) redefine(ctx context.Context, kind sql.ObjectKind, change ch
 		return nil
 	}
 	return err
+}
+
+// asStatementError makes the refusal of a loss an error of the statement, as it is for the loss of a dependent.
+func asStatementError(err error) error {
+	if fault.CodeOf(err) != loss.CodeRows {
+		return err
+	}
+	message := strings.Replace(fault.As(err).Message, "; to do it anyway, use "+howto.AllowLoss, "", 1)
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "%s", message).
+		WithHint("To do it anyway, use %s.", howto.AllowLoss)
 }
 
 // listed returns some names for a message, and the number of the others.

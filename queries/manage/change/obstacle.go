@@ -47,7 +47,7 @@ func (c *cascade) refusal() error {
 	}
 	if f := fault.As(c.rootRefusal); f != nil && broken != nil { // consent would permit both
 		both := *f
-		both.Message += ", which also breaks " + strings.Join(broken, ", ")
+		both.Message += "; that would also break " + strings.Join(broken, ", ")
 		return &both
 	}
 	if c.rootRefusal != nil || broken == nil || loss.Allowed(c.ctx) && !c.change.KeepDependents {
