@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -173,11 +174,17 @@ func (t *tracer) filterID(s *stage) string {
 	return combine("", inputs...).id
 }
 
-// filters returns the origins of the conditions of the filters among steps.
+// filters returns the origins of the conditions of the filters among steps. The order of the operands of "and" does
+// not count, because it selects the same rows.
 func filters(steps []step, rows scope) (list []origin) {
 	for _, of := range steps {
 		if f, is := of.(interface{ test() *expr.Expr }); is {
-			list = append(list, rows.of(f.test()))
+			var operands []origin
+			for _, e := range f.test().Conjuncts() {
+				operands = append(operands, rows.of(e))
+			}
+			slices.SortFunc(operands, func(a, b origin) int { return cmp.Compare(a.id, b.id) })
+			list = append(list, combine("and", operands...))
 		}
 	}
 	return list
