@@ -39,7 +39,7 @@ func (s *Service) changeCheaply(ctx context.Context, body []byte) (Changed, erro
 		return Changed{Method: result.Method}, asConflict(err)
 	}
 	if q, err := s.catalogue.Find(change.Name); err == nil && result.Method == Unchanged {
-		warnings, _ := s.Validate(ctx, body) // the query has this spec, whatever a new query would be told
+		warnings, _ := s.Validate(ctx, usertext.PlainJSON(body)) // the query has the spec, so it is no error
 		result.Warnings = slices.Concat(warnings, s.placer.notMovedWarning(ctx, q), result.Warnings)
 	}
 	existing := result.Method != ByEdit && !slices.Contains(result.Rebuilt, change.Name)
@@ -54,7 +54,9 @@ func (s *Service) redefinitionOf(ctx context.Context, body []byte) (Redefinition
 		_, _, _, err := s.compiler.compileLatest(ctx, body)
 		return Redefinition{}, err
 	}
-	return Redefinition{Name: name.Value.Str, Spec: body, fromNowAdvice: howto.EditWithSpec.For(name.Value.Str)}, nil
+	return Redefinition{
+		Name: name.Value.Str, Spec: body, keepsText: true, fromNowAdvice: howto.EditWithSpec.For(name.Value.Str),
+	}, nil
 }
 
 // asConflict returns the error of loss.Check in place of a refusal that has only a SQLSTATE.
@@ -110,7 +112,8 @@ func (c *cascade) choose(q *catalogue.Query, text []byte) (e catalogue.Entry, er
 	if e, ok := c.withNewNames(q, text); ok {
 		return e, nil
 	}
-	if mayEdit {
+	// After a migration, an expression may mean something else, although the stored tables give it the same plan.
+	if mayEdit && (c.change.FromNow || spec.DiffersInLimits(spec.Reworded(q.Spec, text), text) || !c.isOutdated(c.ctx, q, next)) {
 		if edited, ok, err := c.editInPlace(q.WithEntry(e), text, refusal == nil); ok || err != nil {
 			c.result.Method = ByEdit
 			return edited, err

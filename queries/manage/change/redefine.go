@@ -53,6 +53,7 @@ type Redefinition struct {
 	// again only if it cannot be edited in place.
 	FromNow bool
 
+	keepsText     bool   // the same spec on one line, as from a status, does not remove the stored comments
 	fromNowAdvice string // how the caller asks for an edit; "" stands for howto.FromNow
 }
 
@@ -206,7 +207,10 @@ func (c *cascade) replaceSpec() error {
 	if err != nil {
 		return err
 	}
-	cmp.Or(e.Rebuild, &e.Version).Text = originalText(body)
+	text := originalText(body)
+	if text != "" || !c.change.keepsText || spec.Differences(newest(q).Spec, compact.Bytes()) != nil {
+		cmp.Or(e.Rebuild, &e.Version).Text = text
+	}
 	if c.result.Method == ByEdit { // it has already updated q's downstream queries
 		return catalogue.Put(c.txn, e)
 	}
