@@ -113,7 +113,7 @@ func TestApplyKeepsPositionOfWebhook(t *testing.T) {
 	d.want(0, "", "sql", "INSERT INTO heat VALUES (81)")
 	r.await("/c  [", append(values, 81)...)
 	d.write("queries/q.json", `{"name": "hot", "source": {"topic": "heat"}, "filter": "v > 90", "sink": {"topic": "out"}}`)
-	d.want(4, "rebuild query hot", "diff", "DIR")
+	d.want(4, "alter query hot", "diff", "DIR")
 }
 
 func TestApplyFromNow(t *testing.T) {
@@ -133,7 +133,7 @@ func TestApplyFromNow(t *testing.T) {
 		d.want(0, "", "sql", "INSERT INTO heat VALUES (85), (91)")
 		r.await("", 91)
 		d.write(path, strings.Replace(text, "> 90", "> 80", 1))
-		d.want(4, "rebuild", "diff", "DIR")
+		d.want(4, map[string]string{"queries/q.json": "method: edit", "q.sql": "method: replace"}[path], "diff", "DIR")
 		d.want(4, "applies from now on", "diff", "DIR", "--from-now")
 		d.edit("--from-now")
 		d.want(0, "", "sql", "INSERT INTO heat VALUES (70), (86)")

@@ -145,7 +145,7 @@ func queryTrials() []routeTrial {
 		{request: "POST /queries/preview", body: spec, has: "United"},
 		{request: "POST /queries", body: spec, own: true},
 		{request: "PUT /queries/{query}", body: spec, own: true},
-		{request: "POST /queries/{query}/restart", own: true},
+		{request: "POST /queries/{query}/restart?allow_loss=1", own: true},
 		{request: "GET /queries/{query}", await: true, has: `"written":1`, own: true},
 		{request: "POST /queries/{query}/pause", own: true},
 		{request: "GET /queries/{query}", has: `"in":6`},

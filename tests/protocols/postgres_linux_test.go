@@ -60,7 +60,7 @@ func TestPostgresSink(t *testing.T) {
 	}
 
 	// The rows of a new spec follow those of the old one.
-	if _, err := c.Queries().Rebuild(t.Context(), "all", []byte(`{"name":"all","source":{"topic":"sales"},"filter":"int(id) % 2 == 0",
+	if _, err := c.Queries().AllowingLoss().Rebuild(t.Context(), "all", []byte(`{"name":"all","source":{"topic":"sales"},"filter":"int(id) % 2 == 0",
 		"select":{"id":"int(id)","city":"city"},"sink":{"postgres":"warehouse","table":"sales"}}`)); err != nil {
 		t.Fatal(err)
 	}

@@ -265,12 +265,8 @@ func TestMoreDigits(t *testing.T) {
 			s.commit(`2={"id":2,"v":123456.78}`)
 			held, status := len(s.rowsOf("q")) == before, s.status("q")
 			diagnostics := strings.Join(append(status.Warnings, s.status("w").Warnings...), "\n")
-			advice := "state=replace"
-			if strings.HasSuffix(c.members, avro) { // the sink has no key, and would miss the changes since the migration
-				advice = "state=rebuild"
-			}
 			if held != c.holds || strings.Contains(diagnostics, "from decimal(6,2) to decimal"+c.digits) != c.holds ||
-				strings.Contains(diagnostics, advice) != c.holds || status.ResultsFrom > 0 {
+				strings.Contains(diagnostics, "state=replace") != c.holds || status.ResultsFrom > 0 {
 				t.Errorf("%s has the results %s after decimal%s, and the status %+v", c.members, s.rowsOf("q"), c.digits, status)
 			}
 			if strings.Contains(s.typeOf("q"), `"precision":6`) {
@@ -281,8 +277,7 @@ func TestMoreDigits(t *testing.T) {
 				if strings.HasPrefix(c.members, fromW) {
 					stopped = named("w", followed)
 				}
-				s.wantNoReplace(stopped, "rows_lost", "")
-				s.check(s.send(s.rebuildAnyway, stopped))
+				s.check(s.send(s.Changes.Replace, stopped))
 				s.wantTable("q", `{"id":1,"v":1.50}`, `{"id":2,"v":123456.78}`)
 			}
 			if err := s.Changes.Delete(t.Context(), "q"); err != nil {

@@ -116,6 +116,9 @@ func (e *aggregateEdits) chooseSpecs() {
 		e.rand.Shuffle(len(calls), func(i, j int) { calls[i], calls[j] = calls[j], calls[i] })
 		for i, call := range calls {
 			c := editedCall{name: fmt.Sprint("a", i), call: call, added: edit}
+			if !e.windowed { // a running aggregate cannot take the name of another one
+				c.name = fmt.Sprint("a", i, "_", edit)
+			}
 			if at := slices.IndexFunc(before, func(old editedCall) bool { return old.call == call }); at >= 0 {
 				c.added = before[at].added
 			}

@@ -175,12 +175,13 @@ func TestChangesThatWouldBreakAReader(t *testing.T) {
 			wantFault(t, m.send(call, renamed), codeHasReaders, nil, `break query "q"`, `"/aggregate/v"`, `"v" is not a field`)
 		}
 		wantFault(t, m.send(m.Changes.Rebuild, named("w", tableIn+`,"select":{"v":"v"}`)), codeHasReaders, nil, `break query "q"`)
-		if err := m.send(m.Changes.Edit, named("w", timedIn+`,"select":{"v":"v * 10","more":"t"}`)); err != nil {
+		wantFault(t, m.send(m.Changes.Edit, named("w", timedIn+`,"select":{"v":"v * 10"}`)), codeIncompatible, nil, "have counted so far")
+		if err := m.send(m.Changes.Edit, named("w", timedIn+`,"select":{"v":"v","more":"t"}`)); err != nil {
 			t.Fatal(err)
 		}
 		m.create(named("new", `"source":{"query":"middle"},"select":{"more":"more"}`))
 		querytest.Append(t, b, 0, `{"t":2,"v":2}`, `{"t":40,"v":0}`)
-		querytest.WantRows(t, "results", m.rowsOf("q"), `{"n":2,"v":21,"window_start":0,"window_end":40}`)
+		querytest.WantRows(t, "results", m.rowsOf("q"), `{"n":2,"v":3,"window_start":0,"window_end":40}`)
 		querytest.WantRows(t, "new", m.rowsOf("new"), `{"more":null}`, `{"more":2}`, `{"more":40}`)
 
 		_ = m.Changes.Delete(t.Context(), "new")

@@ -160,8 +160,7 @@ func TestRefusalIsStored(t *testing.T) {
 			}
 			m.wantNoReplace(next, loss.CodeRows, refusal.Error())
 			wantRowsLost(t, m.redefine("q", next), refusal.Error())
-			_, err := m.Changes.AwaitSwitch(t.Context(), []string{"q"})
-			wantRowsLost(t, err, refusal.Error())
+			wantRowsLost(t, m.Changes.Refusal([]string{"q"}), refusal.Error())
 			if err := cancel(m); err != nil || m.status("q").Rebuild != nil {
 				t.Fatalf("got %v, %+v", err, m.status("q").Rebuild)
 			}

@@ -200,7 +200,7 @@ func TestStateOfAReplacementOnAFullDisk(t *testing.T) {
 		}
 		settle()
 		_, err := m.startReplacing(named("q", `"source":{"topic":"in"},"group_by":[{"long":"repeat(k, 10000)"}],`+
-			`"aggregate":{"n":"count()"},"having":"n > 1"`+keepsGroups))
+			`"aggregate":{"n":"count()"},"having":"n > 1","emit":"changes","max_state_bytes":"1GiB"`))
 		if s := m.status("q"); err != nil || s.Rebuild == nil || !strings.Contains(s.Rebuild.Error, "the disk is almost full") {
 			t.Errorf("%v, rebuild %+v", err, s.Rebuild)
 		}

@@ -219,8 +219,8 @@ func TestEditOfSQLWithWindows(t *testing.T) {
 		}
 		wider := strings.Replace(windows("max(v)", "v > 1"), "10s", "20s", 1)
 		wantFault(t, s.send(s.Changes.Edit, wider), codeIncompatible, nil, "/sql")
-		s.check(s.send(s.Changes.Edit, windows("2 * max(v)", "v < 50")))
-		s.produce("orders", `{"k":"a","v":2,"t":10500}`, `{"k":"a","v":99,"t":1}`, `{"k":"a","v":30,"t":1}`, `{"v":2,"t":12000}`)
+		s.check(s.send(s.Changes.Edit, windows("2 * max(v)", "v > 1")))
+		s.produce("orders", `{"k":"a","v":2,"t":10500}`, `{"k":"a","v":30,"t":1}`, `{"v":2,"t":12000}`)
 		s.wantRows("q", fmt.Sprintf(row, 60))
 		for _, other := range []string{"min(v)", "max(id)", "max(v + 1)"} { // another call, so its value is unknown
 			s.check(s.send(s.Changes.Edit, windows(other, "v < 50")))

@@ -189,7 +189,7 @@ func TestChainAfterARestart(t *testing.T) {
 		for _, from := range []int{0, 10} {
 			sendSeconds(t, b, 0, from, from+10)
 			sendSeconds(t, b, 1, from, from+10)
-			if err := m.Changes.Restart(t.Context(), "w"); err != nil {
+			if err := m.restartAnyway(t.Context(), "w"); err != nil {
 				t.Fatal(err)
 			}
 		}

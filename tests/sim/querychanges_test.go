@@ -161,10 +161,15 @@ func (s *summing) results(from int) []string {
 	return simquery.Results("changed").ReadAll(s.Cluster, s.Shuffled()[0], from+s.closedWindows())[from:]
 }
 
-// compare compares rows with the sums of all closed windows, in which only even numbers count from evenFrom on.
+// compare compares rows with the sums of all closed windows, in which only even numbers count from evenFrom on. The
+// window that was open at that point has no values, because it has records of the old spec.
 func (s *summing) compare(rows []string, evenFrom int) error {
 	var want []string
 	for w := range s.closedWindows() {
+		if evenFrom > 0 && evenFrom < s.next && w == (evenFrom-1)/numbersPerWindow {
+			want = append(want, fmt.Sprintf(`{"n":null,"total":null,"window_start":%d,"window_end":%d}`, w*1000, w*1000+1000))
+			continue
+		}
 		count, total := 0, 0
 		for id := w * numbersPerWindow; id < (w+1)*numbersPerWindow; id++ {
 			if id < evenFrom || id%2 == 0 {
