@@ -112,8 +112,7 @@ func (c *cascade) choose(q *catalogue.Query, text []byte) (e catalogue.Entry, er
 	if e, ok := c.withNewNames(q, text); ok {
 		return e, nil
 	}
-	// After a migration, an expression may mean something else, although the stored tables give it the same plan.
-	if mayEdit && (c.change.FromNow || spec.DiffersInLimits(spec.Reworded(q.Spec, text), text) || !c.isOutdated(c.ctx, q, next)) {
+	if mayEdit && (c.change.FromNow || !c.adaptsToMigration(q, text)) {
 		if edited, ok, err := c.editInPlace(q.WithEntry(e), text, refusal == nil); ok || err != nil {
 			c.result.Method = ByEdit
 			return edited, err
@@ -124,6 +123,16 @@ func (c *cascade) choose(q *catalogue.Query, text []byte) (e catalogue.Entry, er
 	}
 	e.Rebuild, err = c.recompute(q, text, next)
 	return e, err
+}
+
+// adaptsToMigration reports whether a migration has stopped q, and text changes more than its limits. Such a change may
+// have the same plan over the tables that q has stored, and would then count as an exact edit.
+func (c *cascade) adaptsToMigration(q *catalogue.Query, text []byte) bool {
+	if q.Tables == nil && q.Reads == nil || spec.DiffersInLimits(spec.Reworded(q.Spec, text), text) {
+		return false
+	}
+	p, err := c.catalogue.Compile(c.ctx, q)
+	return err == nil && c.tablesHaveChanged(c.ctx, p)
 }
 
 // repeatedHandover returns the handover of the rebuild of q, or nil, after its request has been repeated.

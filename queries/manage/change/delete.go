@@ -160,7 +160,7 @@ func (s *Service) unwritten(
 	return texts, fails, nil
 }
 
-// unwrittenOfFormerSinks describes the rows that the sinks of replaced versions have yet to write, if q has other sinks.
+// unwrittenOfFormerSinks describes the rows that replaced versions have yet to write to sinks that q lacks.
 func (s *Service) unwrittenOfFormerSinks(q *catalogue.Query) (texts []string, _ error) {
 	for _, v := range q.Earlier {
 		for _, to := range v.Sinks {
