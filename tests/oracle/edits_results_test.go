@@ -163,7 +163,8 @@ func (l *ledger) checkFold(outcome *Outcome, got map[string]string) error {
 		}
 	}
 	for _, key := range slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(got)), maps.Keys(want)))) {
-		if _, isFinal := l.final[key]; got[key] != want[key] && !unknown[key] {
+		if got[key] != want[key] && !unknown[key] {
+			_, isFinal := l.final[key]
 			return fmt.Errorf("the last result of %s (final at the takeover: %t):\nwant %s\ngot  %s", key, isFinal,
 				want[key], got[key])
 		}

@@ -154,19 +154,24 @@ func evaluate(c *Case, marks []Mark, past *History) *evaluation {
 			e.close(end)
 		} else if q.Changes {
 			e.use(q)
-			out := e.out
-			e.out = &Outcome{}
-			maps.DeleteFunc(e.windows[end], func(_ string, g *group) bool { return g.replaced })
-			e.close(end)
-			out.Present, out.PresentFailed = append(out.Present, e.out.Rows...), out.PresentFailed+len(e.out.Failed)
-			for _, g := range e.out.Groups {
-				g.Open = true
-				out.Groups = append(out.Groups, g)
-			}
-			e.out = out
+			e.addPresent(end)
 		}
 	}
 	return e
+}
+
+// addPresent adds the rows that the open window with an end has now.
+func (e *evaluation) addPresent(end int64) {
+	out := e.out
+	e.out = &Outcome{}
+	maps.DeleteFunc(e.windows[end], func(_ string, g *group) bool { return g.replaced })
+	e.close(end)
+	out.Present, out.PresentFailed = append(out.Present, e.out.Rows...), out.PresentFailed+len(e.out.Failed)
+	for _, g := range e.out.Groups {
+		g.Open = true
+		out.Groups = append(out.Groups, g)
+	}
+	e.out = out
 }
 
 type evaluation struct {

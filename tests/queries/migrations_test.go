@@ -273,11 +273,12 @@ func TestMoreDigits(t *testing.T) {
 				t.Errorf("%s: a new sink would get the type %s", c.members, s.typeOf("q"))
 			}
 			if c.holds && strings.HasSuffix(c.members, avro) {
-				stopped := named("q", c.members)
-				if strings.HasPrefix(c.members, fromW) {
-					stopped = named("w", followed)
+				stopped, call := named("q", c.members), s.Changes.Replace
+				if strings.HasPrefix(c.members, fromW) { // a reader cannot be handed over after a migration
+					stopped, call = named("w", followed), s.rebuildAnyway
+					s.wantNoReplace(stopped, "rows_lost", "a second time")
 				}
-				s.check(s.send(s.Changes.Replace, stopped))
+				s.check(s.send(call, stopped))
 				s.wantTable("q", `{"id":1,"v":1.50}`, `{"id":2,"v":123456.78}`)
 			}
 			if err := s.Changes.Delete(t.Context(), "q"); err != nil {

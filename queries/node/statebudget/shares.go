@@ -56,7 +56,8 @@ func (r *reservation) Share(wantedBytes, heldBytes int64) int64 {
 	spare := b.shared() - b.wanted
 	share := wantedBytes + spare
 	if spare < b.borrowed {
-		if fair := b.divide(r.request); spare < 0 {
+		fair := b.divide(r.request)
+		if spare < 0 {
 			share = fair
 		}
 	}
