@@ -25,6 +25,9 @@ type Assessment struct {
 	Unchecked  string           `json:"unchecked,omitempty"` // a loss that only the change itself can find
 	Dependents []DependentQuery `json:"dependents"`
 	Refusal    *Refusal         `json:"refusal,omitempty"` // nil if the change would be made
+
+	// Deprecated: Only nodes of release 0.8 set it. Use Loses of a dry run with ByRebuild.
+	RebuildLoses []string `json:"rebuild_loses,omitempty"`
 }
 
 // SpecChange is what the change of one field of a spec means for a running query.
