@@ -35,6 +35,7 @@ func TestEdits(t *testing.T) {
 		"kills", killedInDifference, "state on disk", "expiry during a replacement", exactEdit, lossyReplacement,
 		"a refused edit", refusedAtOnce, refusedInCall, refusedAfterCall,
 		"a refusal for " + expiredRecords, "a refusal for " + recordsLeftOut, "a refusal for " + otherRelease,
+		"other joined fields", "other aggregates under top",
 	}
 	for _, how := range []string{keptState, replacement} {
 		want = append(want, how+" with a backlog", how+" with a keyed sink", how+" with a reader", how+" between rows")
@@ -44,8 +45,7 @@ func TestEdits(t *testing.T) {
 	}
 	tally.check(t, cases, want)
 	tally.require(t, cases/200, []string{ // about one query in thirty has each of these
-		"other joined fields", "other aggregates under top", exactEdit + " with a reader", exactEdit + " between rows",
-		lossyReplacement + " between rows",
+		exactEdit + " with a reader", exactEdit + " between rows", lossyReplacement + " between rows",
 	})
 }
 
@@ -286,6 +286,9 @@ func (r *editRun) changeSpec() (how string, kinds []string, err error) {
 	}
 	r.tally.add("changes")
 	state := pick(r.random, "keep", "keep", "keep", "keep", "", "", "", "", "", "replace")
+	if e.changedState() != nil && r.random.chance(0.7) { // these are rare, and only an edit tests them
+		state = "keep"
+	}
 	if state == "keep" {
 		how, err = r.keepState(e)
 		if errors.Is(err, errIncompatible) && !e.mustKeepState() || errors.Is(err, errBreaksReader) && r.hasReaders {
@@ -329,13 +332,22 @@ func (r *editRun) keepState(e *editor) (how string, _ error) {
 	}
 	r.specs, r.isExact = append(r.specs, e.q), false
 	r.history.Edit(e.q)
+	e.kinds = append(e.kinds, e.changedState()...)
+	return keptState, nil
+}
+
+// changedState names the changes that give a join or a ranking other values to store.
+func (e *editor) changedState() (kinds []string) {
+	if !e.keepsIdentity {
+		return nil
+	}
 	if e.q.Join != nil && !slices.Equal(e.q.joinedFields(), e.old.joinedFields()) {
-		e.kinds = append(e.kinds, "other joined fields")
+		kinds = append(kinds, "other joined fields")
 	}
 	if e.q.Top != nil && !slices.Equal(e.q.calls(), e.old.calls()) {
-		e.kinds = append(e.kinds, "other aggregates under top")
+		kinds = append(kinds, "other aggregates under top")
 	}
-	return keptState, nil
+	return kinds
 }
 
 // recompute asks for the rows of a fresh run of a spec, and checks the node's decision.
