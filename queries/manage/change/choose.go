@@ -83,7 +83,7 @@ func (c *cascade) choose(q *catalogue.Query, text []byte) (e catalogue.Entry, er
 	if same && !retries {
 		e = q.Entry
 		if e.Rebuild != nil {
-			e = withHandover(q, c.repeatedHandover(q))
+			e = withHandover(q, c.repeatedHandover(c.ctx, q))
 		}
 		cmp.Or(e.Rebuild, &e.Version).Spec = own
 		e.Refusal, c.result.DropsRefusal = nil, q.Refusal != nil
@@ -131,18 +131,7 @@ func (c *cascade) adaptsToMigration(q *catalogue.Query, text []byte) bool {
 	if q.Tables == nil && q.Reads == nil || spec.DiffersInLimits(spec.Reworded(q.Spec, text), text) {
 		return false
 	}
-	p, err := c.catalogue.Compile(c.ctx, q)
-	return err == nil && c.tablesHaveChanged(c.ctx, p)
-}
-
-// repeatedHandover returns the handover of the rebuild of q, or nil, after its request has been repeated.
-func (c *cascade) repeatedHandover(q *catalogue.Query) *catalogue.Handover {
-	if q.Rebuild.Handover == nil {
-		return nil
-	}
-	h := *q.Rebuild.Handover
-	c.describeRequest(c.ctx, q, &h)
-	return &h
+	return c.isStoppedByMigration(c.ctx, q)
 }
 
 // recompute returns the version that computes q again with the spec text, whose plan is next.
@@ -176,9 +165,7 @@ func (s *Service) canHandOver(ctx context.Context, q, built *catalogue.Query) (b
 	if q.Unreadable == nil && difference.Between(q, built) != nil && !s.losses.Repeats(q, built) {
 		needed = feature.Changes
 	}
-	if err := s.require(ctx, needed); fault.CodeOf(err) == "not_ready" {
-		return false, nil
-	} else if err != nil {
+	if has, err := s.compiler.clusterHas(ctx, needed); !has {
 		return false, err
 	}
 	if s.isSwitching(q) {

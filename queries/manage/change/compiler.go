@@ -235,3 +235,12 @@ func (c *compiler) checkRebuildsOfWriters(ctx context.Context, p *plan.Plan, bod
 	}
 	return nil
 }
+
+// clusterHas reports whether all nodes support f. It is false during an upgrade, and after an error.
+func (c *compiler) clusterHas(ctx context.Context, f feature.Feature) (bool, error) {
+	err := c.require(ctx, f)
+	if fault.CodeOf(err) == "not_ready" {
+		return false, nil
+	}
+	return err == nil, err
+}

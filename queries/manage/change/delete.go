@@ -171,14 +171,11 @@ func (s *Service) unwrittenOfFormerSinks(q *catalogue.Query) (texts []string, _ 
 			if err != nil {
 				return nil, err
 			}
-			progress, err := s.catalogue.SinkProgress(v, &to)
+			done, err := s.catalogue.SinkPosition(v, &to)
 			if err != nil {
 				return nil, err
 			}
-			if !v.GetsBackfill(&to) {
-				progress.Done = max(progress.Done, v.BackfillEnd(&saved, to.Log))
-			}
-			if rows := saved.Ends[to.Log] - progress.Done; rows > 0 {
+			if rows := saved.Ends[to.Log] - done; rows > 0 {
 				texts = append(texts, fmt.Sprintf("sink %s of an earlier spec has yet to write %d of its rows", to, rows))
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/queries/output"
 	"leat/queries/results/difference"
@@ -18,11 +17,10 @@ func (c *compiler) differenceBetween(ctx context.Context, old, next *catalogue.Q
 	if d == nil {
 		return nil, nil
 	}
-	err := c.require(ctx, feature.Changes)
-	if fault.CodeOf(err) == "not_ready" {
-		return nil, nil
+	if has, err := c.clusterHas(ctx, feature.Changes); !has {
+		return nil, err
 	}
-	return d, err
+	return d, nil
 }
 
 // omittedWithdrawals says that the sink of built, which takes over from q, keeps rows that the difference withdraws.

@@ -212,11 +212,9 @@ func (s *Service) noteRewrite(ctx context.Context, q *catalogue.Query, e *edited
 	if !e.changes.Reshapes() && !e.changes.RewriteGroups() || !rows.IsTable() || !hasEndlessGroups(rows) {
 		return nil
 	}
-	err := s.require(ctx, feature.Changes)
-	if err == nil {
+	has, err := s.compiler.clusterHas(ctx, feature.Changes)
+	if has {
 		e.RewriteEdit = e.Resumes
-	} else if fault.CodeOf(err) == "not_ready" {
-		return nil
 	}
 	return err
 }

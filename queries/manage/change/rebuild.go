@@ -93,11 +93,14 @@ func rebuildRemedy(q, built *catalogue.Query, f plannedLosses) string {
 
 // onlyResends reports whether a request for built, a new version of q with the plan next, would change nothing.
 func (s *Service) onlyResends(ctx context.Context, q, built *catalogue.Query, next *plan.Plan) bool {
-	if !hasSpecOf(q, built) || built.Shard != q.Shard || correctsResults(ctx, next, q) {
-		return false
-	}
+	return hasSpecOf(q, built) && built.Shard == q.Shard && !correctsResults(ctx, next, q) &&
+		!s.isStoppedByMigration(ctx, q)
+}
+
+// isStoppedByMigration is tablesHaveChanged for the stored plan of q. It is false if q does not compile.
+func (s *Service) isStoppedByMigration(ctx context.Context, q *catalogue.Query) bool {
 	p, err := s.catalogue.Compile(ctx, q)
-	return err != nil || !s.tablesHaveChanged(ctx, p)
+	return err == nil && s.tablesHaveChanged(ctx, p)
 }
 
 // hasSpecOf reports whether v, which may be nil, has the spec of other.

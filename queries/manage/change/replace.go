@@ -67,9 +67,7 @@ func (r *request) prepareReplace(
 	case r.isSwitching(q):
 		return true, errSwitching(q)
 	case building != nil && building.Handover != nil && r.isNext(ctx, building) && !r.statuses.HasFailed(building):
-		h := *building.Handover
-		r.describeRequest(ctx, q, &h)
-		e := withHandover(q, &h)
+		e := withHandover(q, r.repeatedHandover(ctx, q))
 		e.Rebuild.Text, r.rebuilds = originalText(r.body), true
 		return reflect.DeepEqual(e.Rebuild, q.Entry.Rebuild), catalogue.Put(t, e)
 	}
@@ -379,6 +377,16 @@ func eventTimeOf(s *spec.Source) string {
 	return s.EventTime.Text
 }
 
+// repeatedHandover returns the handover of q.Rebuild, or nil, with the consent of a request that repeats its spec.
+func (s *Service) repeatedHandover(ctx context.Context, q *catalogue.Query) *catalogue.Handover {
+	if q.Rebuild.Handover == nil {
+		return nil
+	}
+	h := *q.Rebuild.Handover
+	s.describeRequest(ctx, q, &h)
+	return &h
+}
+
 // describeRequest sets the parts of a handover that depend on the request and on the present state of q. A query that
 // is paused or has failed is halted at once, so that resuming it does not let the old spec process more records.
 func (s *Service) describeRequest(ctx context.Context, q *catalogue.Query, h *catalogue.Handover) {
@@ -397,9 +405,7 @@ func (c *cascade) addHandoverIfNeeded(q *catalogue.Query, v *catalogue.Version, 
 	if c.change.Erase != nil || !c.losses.Repeats(q, built) || c.isSwitching(q) {
 		return nil
 	}
-	if err := c.require(c.ctx, feature.Edits); fault.CodeOf(err) == "not_ready" {
-		return nil
-	} else if err != nil {
+	if has, err := c.compiler.clusterHas(c.ctx, feature.Edits); !has {
 		return err
 	}
 	if err := storedRefusal(q, built, next); err != nil && !loss.Allowed(c.ctx) && c.isAuthorized(q) {

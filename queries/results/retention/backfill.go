@@ -6,10 +6,8 @@ import (
 	"math"
 
 	"leat/internal/fault"
-	"leat/log"
 	"leat/log/bus"
 	"leat/queries/output"
-	"leat/queries/sink"
 	"leat/queries/stored/catalogue"
 )
 
@@ -51,16 +49,6 @@ func (t *Trimmer) visibleBytes(v *catalogue.Query, of output.Log, p bus.Partitio
 		return int64(float64(p.Bytes) * float64(p.Next-from) / float64(p.Next-p.First)), nil
 	}
 	return t.Storage.BytesFrom(of.Topic(v.ID), 0, from)
-}
-
-// passedBy returns the offset before which a sink of v needs no more rows of its log.
-func (t *Trimmer) passedBy(v *catalogue.Query, to *sink.Sink) (log.Offset, error) {
-	p, _, err := sink.LoadProgress(t.Docs, t.Spaces, v.Shard, v.ID, *to)
-	if err != nil || v.Handover == nil || v.GetsBackfill(to) {
-		return p.Done, err // later rows may have to be written again
-	}
-	saved, err := v.Bounds(t.Docs)
-	return max(p.Done, v.BackfillEnd(&saved, to.Log)), err
 }
 
 // limitOf returns the retention of a log of v, given what later versions have left of the query's. ok is false if the

@@ -52,7 +52,7 @@ func (t *Trimmer) ifUnused(v, next *catalogue.Query) (*catalogue.Settled, error)
 	}
 	for i := range v.Sinks {
 		to := &v.Sinks[i]
-		if done, err := t.passedBy(v, to); err != nil || done < saved.Ends[to.Log] {
+		if done, err := t.Catalogue.SinkPosition(v, to); err != nil || done < saved.Ends[to.Log] {
 			return nil, err
 		}
 	}

@@ -346,5 +346,5 @@ func (t *Trimmer) writtenBySink(q *catalogue.Query, of output.Log) (before log.O
 	if to == nil || q.Settled != nil {
 		return math.MaxInt64, nil
 	}
-	return t.passedBy(q, to)
+	return t.Catalogue.SinkPosition(q, to)
 }

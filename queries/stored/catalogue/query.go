@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/log"
 	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/plan"
@@ -153,6 +154,17 @@ func (q *Query) SinkOf(of output.Log) *sink.Sink {
 func (c *Catalogue) SinkProgress(q *Query, to *sink.Sink) (sink.Progress, error) {
 	p, _, err := sink.LoadProgress(c.docs, c.spaces, q.Shard, q.ID, *to)
 	return p, err
+}
+
+// SinkPosition returns the offset in its log before which a sink of version v needs no more rows. That includes a
+// backfill which the sink skips.
+func (c *Catalogue) SinkPosition(v *Query, to *sink.Sink) (log.Offset, error) {
+	p, err := c.SinkProgress(v, to)
+	if err != nil || v.Handover == nil || v.GetsBackfill(to) {
+		return p.Done, err // later rows may have to be written again
+	}
+	saved, err := v.Bounds(c.docs)
+	return max(p.Done, v.BackfillEnd(&saved, to.Log)), err
 }
 
 // Jobs returns the versions that have a job: the current one, and one that is being built.
