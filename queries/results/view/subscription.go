@@ -89,7 +89,7 @@ func errGone(name, why string) error {
 
 const (
 	becauseTrimmed  = `they are older than the retention in "results"`
-	becauseReplaced = "the query has been rebuilt, restarted or restored"
+	becauseReplaced = "the query has been replaced, rebuilt, restarted or restored"
 )
 
 // FollowView returns a subscription to the rows that order selects; its Limit and After have to be zero. If offset is
@@ -212,7 +212,7 @@ func (s *Subscription) Next(ctx context.Context, take func(Change) error) error 
 	switch err = s.advance(ctx, checked); {
 	case hasNoLog(err):
 		return errGone(q.Name, becauseReplaced)
-	case fault.KindOf(err) == fault.OutOfRange:
+	case fault.KindOf(err) == fault.OutOfRange && fault.CodeOf(err) != codeGone:
 		return errGone(q.Name, becauseTrimmed)
 	}
 	return err
