@@ -292,3 +292,22 @@ func TestFollowFromTheEnd(t *testing.T) {
 	s.wantPart("/queries/q/results?start=latest", `"rows":[],"next_offset":3`)
 	s.wantError(400, "invalid_parameter", "GET", path+"&offset=1", "")
 }
+
+// TestFollowEndsWhenTheQueryLeavesItsToken: a stream sends no row after its query has gained a topic that the token does
+// not cover.
+func TestFollowEndsWhenTheQueryLeavesItsToken(t *testing.T) {
+	t.Parallel()
+	s := serve(t, func(c *Config) { c.Tokens = tokens(t, "root:asker@query=flights") })
+	s.want(201, "", "POST", "/queries", flightsSpec, "Authorization: Bearer root")
+	addRows(s, `{"n":0}`)
+	_, lines := s.open("/queries/q/results?follow=1", "Authorization: Bearer asker")
+	line(t, lines) // meta
+	wantLines(t, func() string { return line(t, lines) }, `{"offset":0,"row":{"n":0}}`)
+	s.queries.mu.Lock()
+	s.queries.queries["q"].touched.Topics = []string{"flights", "secret"}
+	s.queries.mu.Unlock()
+	addRows(s, `{"n":1}`)
+	if text := line(t, lines); !strings.Contains(text, `"error":"forbidden"`) {
+		t.Errorf("the stream continues with %s", text)
+	}
+}

@@ -421,11 +421,14 @@ func TestSubscriptionDuringAReplacement(t *testing.T) {
 	t.Parallel()
 	for column, want := range map[string]string{
 		"max(v)::bigint": "upsert|3 upsert|2", "max(v)": `column "total" has changed its type`,
+		// The subscriber's token may not cover a further table.
+		"(max(v) + (SELECT count(*) FROM secret))::bigint": "rebuilt",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := start(t, Limits{})
 			const view = `CREATE OR REPLACE MATERIALIZED VIEW v AS SELECT %s AS total FROM s`
-			n.want(`CREATE TABLE s (v int); INSERT INTO s VALUES (1), (2);`+fmt.Sprintf(view, "sum(v)")+`; TABLE v`, "3")
+			n.want(`CREATE TABLE s (v int); CREATE TABLE secret (v int); INSERT INTO s VALUES (1), (2);`+
+				fmt.Sprintf(view, "sum(v)")+`; TABLE v`, "3")
 			parsed, err := sql.Parse(`SELECT leat_change, total FROM subscribe(v)
 				WHERE leat_change <> 'consistent' LIMIT 2`)
 			if err != nil {
