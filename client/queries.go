@@ -375,7 +375,7 @@ func (q Queries) Changes(ctx context.Context, name string, offset int64, limit i
 	return q.rows(ctx, Path("queries", name, Results), url.Values{"mark": {"1"}}, offset, limit)
 }
 
-// Recomputed is like Rows for the results of the present spec alone, including those that a replacement has recomputed.
+// Recomputed returns a page of the results that a fresh run of the current spec would have written.
 // They have offsets of their own, from 0 on. With mark, changes have the members that Changes describes.
 //
 // Unless version is "", the call fails with ErrReplaced if the query has another Rows.Version.

@@ -162,7 +162,7 @@ func (o *projection) begin(most int) {
 	o.out.Headers, o.kept = o.out.Headers[:0], o.kept[:0]
 }
 
-// encode appends the selected rows, except those that Batch.Written shows to be unchanged. The only error is ErrFull.
+// encode appends the selected rows, and skips a row whose hash equals its Written.Last. It fails only with ErrFull.
 func (o *projection) encode(p *Project, b *dataflow.Batch) error {
 	start := len(o.text)
 	var encoded [][]byte // the texts of the next rows

@@ -58,8 +58,8 @@ func (p *Project) isRepeated(w *dataflow.Written, op dataflow.UpsertOp, text []b
 	return w.Next == w.Last
 }
 
-// emitChanged emits those rows of o that differ from the last ones with their keys. b is the input. After an error the
-// hashes are as before, so the batch can be offered again.
+// emitChanged emits those rows of o that differ from the last ones with their keys. b is the input. An error leaves
+// the hashes unchanged, so the caller can retry the batch.
 func (p *Project) emitChanged(o *projection, b *dataflow.Batch, out dataflow.Emitter) error {
 	l := &p.last
 	l.begin(p.hashes, o.out.Keys)

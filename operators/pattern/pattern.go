@@ -43,7 +43,7 @@ type Pattern struct {
 	outbox  outbox
 	skips   bool // MaxAttempts has prevented an attempt that might have won
 
-	corrections []Correction // those that are not in the outbox yet, see Correct
+	corrections []Correction // pending alarm rows from Correct
 	fallback    dataflow.Time
 }
 

@@ -16,8 +16,8 @@ import (
 	"leat/queries/stored/keyedlog"
 )
 
-// The receivers of an alarm know the keys that fire in the predecessor's state. So the first rows after the backfill
-// clear the keys that fire only there, and announce those that fire only in the job's own state. The operator emits
+// Sinks have received the alarms that fire in the predecessor's state. So after the backfill, the job writes "cleared"
+// for each key that fires only there, and "firing" for each key that fires only in its own state. The operator emits
 // them, so that they pass through "select" and reach readers like any other change of an alarm.
 //
 // They are committed before the takeover, which then records where they begin. If the job ends in between, they count
