@@ -207,7 +207,25 @@ check('a late refusal is on the page of the query, and the refused text is still
   await effects('Saving asks first.')
   await button('Save').click()
   await button('Save anyway').click()
+  await heading('refused').waitFor()
   await becomes(async () => (await status('refused')).spec.aggregate, failing.aggregate)
+})
+
+check('a save that ends after the reader has left does not open the page of the query', async () => {
+  const spec = await startTotal('slow')
+  const left = Promise.withResolvers()
+  await page.route('**/queries/slow?allow_loss=0', async (route) => {
+    await left.promise
+    await route.continue()
+  }, { times: 1 })
+  await editSpec({ ...spec, having: 'total > 0' })
+  await effects('Saving keeps the state.')
+  await button('Save').click()
+  await open('/topics')
+  await heading('Topics').waitFor()
+  left.resolve()
+  await page.getByText('slow has the new spec').waitFor()
+  assert.equal(new URL(page.url()).hash, '#/topics')
 })
 
 check('a save that runs out of time counts only if the definition is stored', async () => {

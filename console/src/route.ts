@@ -8,10 +8,12 @@ addEventListener('hashchange', () => {
   hash.value = location.hash
 })
 
-export const route = computed<Route>(() => {
-  const [path = '', search = ''] = hash.value.replace(/^#/, '').split('?', 2)
+export const route = computed(() => parse(hash.value))
+
+function parse(address: string): Route {
+  const [path = '', search = ''] = address.replace(/^#/, '').split('?', 2)
   return { path: path.split('/').filter(Boolean).map(decode), params: new URLSearchParams(search) }
-})
+}
 
 function decode(part: string): string {
   try {
@@ -29,8 +31,12 @@ export function link(path: string[], params: Record<string, string | undefined> 
   return '#/' + path.map(encodeURIComponent).join('/') + (query === '' ? '' : '?' + query)
 }
 
-export function go(address: string): void {
-  location.hash = address
+/** Returns the function that opens another page. It does nothing once the reader has left this one, as they may during a slow call. */
+export function useGo(): (address: string) => void {
+  const here = link(route.value.path)
+  return (address) => {
+    if (link(parse(location.hash).path) === here) location.hash = address
+  }
 }
 
 /** A list's search text and page. They are in the address, so that the way back leads to the same rows. */

@@ -15,7 +15,7 @@ import { diagnosticOf, type Problem as SpecProblem } from '../editor/problems'
 import { loadFlights } from '../flights'
 import { useLive } from '../live'
 import { withIdleTimeout } from '../queries'
-import { go, link, route } from '../route'
+import { link, route, useGo } from '../route'
 import { may } from '../session'
 import { isKafka, loadSources } from '../sources'
 import { count, plural } from '../ui/format'
@@ -105,6 +105,7 @@ function useJudgement(text: string): Judgement | undefined {
 
 /** The editor of a new query, or of one that there is. */
 export function Edit({ name }: { name?: string }) {
+  const go = useGo()
   const { params } = route.value
   const topic = params.get('table') ?? params.get('topic') ?? ''
   const draftKey = `leat-draft/${name === undefined ? `new/${topic}` : `edit/${name}`}`

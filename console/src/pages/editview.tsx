@@ -5,7 +5,7 @@ import { keepChange, storedChange } from '../editor/draft'
 import { Editor } from '../editor/editor'
 import { loadPreview, PreviewRows } from '../editor/preview'
 import { useLive } from '../live'
-import { go, link, route } from '../route'
+import { link, route, useGo } from '../route'
 import { Catalogue } from '../sql/catalogue'
 import { newestSpec } from '../sql/definition'
 import { Dependents } from '../sql/dependents'
@@ -45,6 +45,7 @@ function announce(name: string, { warnings, rebuilding }: Saved): void {
 }
 
 function Editing({ query, original }: { query: QueryStatus; original: string }) {
+  const go = useGo()
   const { name } = query
   const draftKey = `leat-draft/view/${name}`
   const [text, setText] = useState(() => storedChange(draftKey, original) ?? original)
@@ -69,7 +70,7 @@ function Editing({ query, original }: { query: QueryStatus; original: string }) 
       if (saved) {
         if (!saved.rebuilding) sessionStorage.removeItem(draftKey) // after a late refusal, the reader returns to it
         announce(name, saved)
-        if (route.value === here) go(link(['queries', name]))
+        go(link(['queries', name]))
       }
     } catch (error) {
       const detail = error instanceof Refusal ? error.detail : {}

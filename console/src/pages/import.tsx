@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { address, call, refusal, Refusal, send } from '../api/client'
 import { isObject, parseJson } from '../api/json'
-import { go, link } from '../route'
+import { link, useGo } from '../route'
 import { may } from '../session'
 import { bytes } from '../ui/format'
 import { Problem, tell, tellWarning } from '../ui/parts'
@@ -39,6 +39,7 @@ function unescaped(value: string): string {
 
 /** Sends the records of a file to the topic, or to one that is named after the file. */
 export function Import({ topic, encoding }: { topic?: string; encoding?: { subject?: string; message?: string } }) {
+  const go = useGo()
   const [progress, setProgress] = useState('')
   const [error, setError] = useState<unknown>()
   const [settings, setSettings] = useState<Record<string, string>>({})

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import { call } from '../api/client'
-import { go, link } from '../route'
+import { link, useGo } from '../route'
 import { Problem, submits, tell } from '../ui/parts'
 
 const units: Record<string, number> = { ms: 1, s: 1000, min: 60_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
@@ -24,6 +24,7 @@ export function Lifetime({ typed, change, now = 'never' }: { typed: string; chan
 
 /** A form that sets a key that there is not yet. */
 export function NewKey({ namespace, done }: { namespace: string; done: () => void }) {
+  const go = useGo()
   const [space, setSpace] = useState(namespace)
   const [key, setKey] = useState('')
   const [value, setValue] = useState('')

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { call } from '../api/client'
 import { useLive } from '../live'
-import { go, link } from '../route'
+import { link, useGo } from '../route'
 import { Problem, submits, tell, tellWarning } from '../ui/parts'
 
 const examples = {
@@ -14,6 +14,7 @@ type Kind = keyof typeof examples
 
 /** A form that registers the first schema of a subject, or its next version. */
 export function NewSchema({ subject, done }: { subject: string; done: () => void }) {
+  const go = useGo()
   const [name, setName] = useState(subject)
   const [chosen, setKind] = useState<Kind>()
   const latest = useLive(async (signal) => (subject === '' ? undefined : call('get', '/subjects/{subject}/versions/{version}', { path: { subject, version: 'latest' }, signal })), subject, 0)

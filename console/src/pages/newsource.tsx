@@ -4,7 +4,7 @@ import { call, curl, Refusal } from '../api/client'
 import { inlineJson, type JsonObject } from '../api/json'
 import type { components } from '../api/schema'
 import { useLive } from '../live'
-import { go, link } from '../route'
+import { link, useGo } from '../route'
 import { may, tokensRequired } from '../session'
 import { entriesOf, isKafka, nounOf, withTables, type Source } from '../sources'
 import { capital, plural, sentence } from '../ui/format'
@@ -137,6 +137,7 @@ type ChooseProps = {
 
 /** The tables of a database beside what the node says of the chosen ones. */
 function Choose({ title, connection, name, source, specOf, children }: ChooseProps) {
+  const go = useGo()
   const label = labelOf(connection)
   const noun = nounOf(connection)
   const system = isKafka(connection) ? 'Kafka' : 'the database'

@@ -9,7 +9,7 @@ import { shapeOf, shapeOfSql } from '../answer/shape'
 import { askingBeforeLoss, despiteLosses, offersLoss, reasonOf } from '../consent'
 import { useLive } from '../live'
 import { hasEventTime, holdingBack, isWindowed, lagMsOf, lagOf, shownState, specOf, troublesOf, type Trouble } from '../queries'
-import { go, link, route, setParams } from '../route'
+import { link, route, setParams, useGo } from '../route'
 import { isRefused, isView, loadDefinition, newestSpec } from '../sql/definition'
 import { Course } from '../ui/course'
 import { bytes, duration, percent, plural, rate, sentence, short } from '../ui/format'
@@ -164,6 +164,7 @@ async function retry(name: string, reload: () => void): Promise<void> {
 }
 
 function Actions({ query, reload }: { query: QueryStatus; reload: () => void }) {
+  const go = useGo()
   const { name, state } = query
   const restart = async () => {
     if (!(await ask(`Restart ${name}?`, 'Its results and state are emptied, and all records are read again.', 'Restart'))) return

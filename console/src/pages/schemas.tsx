@@ -3,7 +3,7 @@ import { address, call, curl } from '../api/client'
 import { parseJson, prettyJson } from '../api/json'
 import { differenceOf } from '../difference'
 import { useLive } from '../live'
-import { go, link } from '../route'
+import { link, useGo } from '../route'
 import { may } from '../session'
 import { count, plural } from '../ui/format'
 import { CopyCurl, Panel, Problem } from '../ui/parts'
@@ -16,6 +16,7 @@ type Version = { version: number; id: number; kind: string; text: string }
 const listed = 300 // subjects
 
 export function Schemas({ subject }: { subject?: string }) {
+  const go = useGo()
   const [search, setSearch] = useState('')
   const [changes, setChanges] = useState(0)
   const list = useLive((signal) => call('get', '/subjects', { signal }), 'subjects', 5000)

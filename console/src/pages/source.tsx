@@ -2,7 +2,7 @@ import { call, curl, Refusal } from '../api/client'
 import { prettyJson, type Json } from '../api/json'
 import { despiteLosses } from '../consent'
 import { useLive } from '../live'
-import { go, link } from '../route'
+import { link, useGo } from '../route'
 import { isKafka, lagOfSource, lookOf, mayManage, nounOf, stoppedOf, troublesOfSource, type Source as Status } from '../sources'
 import { bytes, duration, plural } from '../ui/format'
 import { Note } from '../ui/note'
@@ -78,6 +78,7 @@ function Notes({ source }: { source: Status }) {
 }
 
 function Actions({ source, reload }: { source: Status; reload: () => void }) {
+  const go = useGo()
   const { name } = source
   const path = { source: name }
   const pause = async () => {
@@ -134,6 +135,7 @@ function Actions({ source, reload }: { source: Status; reload: () => void }) {
 
 /** Ends a deletion whose slot cannot be dropped. */
 function GiveUp({ name }: { name: string }) {
+  const go = useGo()
   const forget = async () => {
     if (!(await ask(`Delete ${name} and keep its slot?`, 'If the database still exists, the slot retains WAL until somebody drops it there.', 'Keep the slot'))) return
     try {

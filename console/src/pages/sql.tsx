@@ -4,7 +4,7 @@ import { curl, Refusal } from '../api/client'
 import { numberMember } from '../api/logs'
 import { keepDraft } from '../editor/draft'
 import { Editor } from '../editor/editor'
-import { go, link } from '../route'
+import { link, useGo } from '../route'
 import { Catalogue, type SqlTable } from '../sql/catalogue'
 import { Failed, useMarks, type Failure } from '../sql/failure'
 import { hasStatement, isOneSelect, sqlLanguage } from '../sql/language'
@@ -51,14 +51,14 @@ function useRunner(catalogue: Catalogue) {
   return { outcome, running, run, cancel }
 }
 
-function openStarted(name: string, created: Result): void {
+function announceStart(name: string, created: Result): void {
   if (created.warnings.length === 0) tell(`${name} started`)
   else tellWarning([`${name} started.`, ...created.warnings.map(sentence)].join('\n'))
-  go(link(['queries', name]))
 }
 
 /** Runs statements once, and turns a SELECT into a continuous query. */
 export function Sql() {
+  const go = useGo()
   const [text, setText] = useState(() => sessionStorage.getItem(draftKey) ?? '')
   const [naming, setNaming] = useState(false)
   const [selected, setSelected] = useState(false)
@@ -87,7 +87,9 @@ export function Sql() {
   }
   const start = async (name: string) => {
     const created = await run(text, { prefix: `CREATE MATERIALIZED VIEW "${name.replaceAll('"', '""')}" AS ` })
-    if (created) openStarted(name, created)
+    if (!created) return
+    announceStart(name, created)
+    go(link(['queries', name]))
   }
   return (
     <>

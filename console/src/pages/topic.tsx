@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks'
 import { address, call, curl, type Topic as Described } from '../api/client'
 import { despiteLosses } from '../consent'
 import { useLive } from '../live'
-import { go, link, route, setParams } from '../route'
+import { link, route, setParams, useGo } from '../route'
 import { may } from '../session'
 import { bytes, count, duration, plural, short } from '../ui/format'
 import { ask, copy, CopyCurl, Problem, submits, Tabs, tell, tellFailure, tellWarning } from '../ui/parts'
@@ -18,6 +18,7 @@ import { Holds, holdsOf } from './transactions'
 type Show = 'records' | 'groups' | 'partitions' | 'settings' | 'produce'
 
 export function Topic({ name }: { name: string }) {
+  const go = useGo()
   const live = useLive((signal) => call('get', '/broker/topics/{topic}', { path: { topic: name }, signal }), `topic/${name}`, 3000)
   const topic = live.data
   if (!topic) return live.error === undefined ? <p class="empty">Loading {name}…</p> : <Problem error={live.error} />
