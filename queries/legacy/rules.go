@@ -87,3 +87,19 @@ type Rules struct {
 	// NoDetailsInState gives values no codecs.Detail if the query has state.
 	NoDetailsInState bool
 }
+
+// WithExactKeys returns r with or without the rules that come with false keys.
+func (r Rules) WithExactKeys(exact bool) Rules {
+	r.FalseKeys, r.NonNullWriterKeys, r.WholeLagValues = !exact, !exact, !exact
+	r.UntypedTimes, r.ShortQuotients, r.PlainUnnest = !exact, !exact, !exact
+	r.PositionalState, r.CopiesTimedRows, r.UnrankedJoinRows = !exact, !exact, !exact
+	return r
+}
+
+// The values of catalogue.Markers.
+const (
+	Release02       = "0.2"
+	Release03       = "0.3"
+	CurrentRelease  = "0.4"
+	CurrentSessions = 1
+)

@@ -90,11 +90,7 @@ func (q *pinnedQuery) describe(ctx context.Context) string {
 	n := Names{Topics: everyTopic{}, SinkKinds: connectors.SinkKinds(), Others: q.Reads, Tables: q.Tables, Columns: q.Columns}
 	n.OrderedJoins, n.RecordKeyColumn = true, q.Beside03
 	if q.Release != "" {
-		stamp := legacy.Stamp{Release: q.Release, PushesFilters: q.PushesFilters, Beside03: q.Beside03, RecordsAfter06: true}
-		if q.Release != legacy.Release02 {
-			stamp.Sessions = legacy.CurrentSessions
-		}
-		n.Existing, n.Rules = true, stamp.Rules()
+		n.Existing, n.Rules = true, legacy.Rules{OrderedJoins: true, KeepsFilters: !q.PushesFilters}
 	}
 	p, warnings, problems := n.Compile(ctx, q.Spec)
 	if p == nil {

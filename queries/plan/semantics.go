@@ -9,10 +9,25 @@ import (
 	"leat/queries/legacy"
 )
 
-// Semantics is what a stored query keeps from its creation, so that neither an upgrade nor a new schema changes its
-// results or the meaning of its state. The zero value is for new queries.
+// Revision numbers the rules by which queries compute their state. Each version of a query stores it. A change of the
+// code that can change what state holds raises it, and package change then brings the stored queries up to date.
+const Revision = 1
+
+// Choices select between layouts of state that give the same rows. The zero value has the best ones.
+type Choices struct {
+	// KeepsFilters pushes no filter below a join, so joins store all rows.
+	KeepsFilters bool `json:"keeps_filters,omitempty"`
+	// OrderedJoins makes joins of streams wait for the watermark regardless of "emit", and not count unmatched rows.
+	OrderedJoins bool `json:"ordered_joins,omitempty"`
+	// UnrankedComparisons plans an SQL comparison with a single row as an inner join, and not as a semi join.
+	UnrankedComparisons bool `json:"unranked_comparisons,omitempty"`
+}
+
+// Semantics is what a stored query keeps from its creation, so that neither a better planner nor a new schema changes
+// the meaning of its state. The zero value is for new queries.
 type Semantics struct {
 	legacy.Rules
+	Choices Choices
 	// FixedKeys forbids the fallback to FalseKeys. A new query gets that rule if its spec is valid only with it. For
 	// example, the key of its sink may be a false key that happens to be unique.
 	FixedKeys bool
@@ -23,14 +38,11 @@ type Semantics struct {
 	KeySubjects map[string]recordkey.Subjects
 }
 
-// Stamp returns what a query that is created or rebuilt with this plan stores, so that it keeps its Semantics.
-func (p *Plan) Stamp(ctx context.Context) (s legacy.Stamp, err error) {
+// Semantics returns what a version that starts with this plan stores, so that its later plans have the same state.
+func (p *Plan) Semantics(ctx context.Context) (s Semantics, err error) {
 	joinsStreams := func(s *stage) bool { return s.join != nil && !s.rows.OverTables() }
-	rules := p.Legacy
-	rules.KeepsFilters = !p.PushesFilters()
-	rules.OrderedJoins = !slices.ContainsFunc(p.stages, joinsStreams)
-	s = legacy.NewStamp(rules)
-	s.KeySchemas = p.keySchemas()
+	s.Choices = Choices{KeepsFilters: !p.PushesFilters(), OrderedJoins: !slices.ContainsFunc(p.stages, joinsStreams)}
+	s.PlainProtobuf, s.KeySchemas = p.Legacy.PlainProtobuf, p.keySchemas()
 	s.KeySubjects, err = p.keySubjects(ctx)
 	return s, err
 }

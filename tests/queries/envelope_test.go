@@ -305,7 +305,7 @@ func TestTypesOfRelease03(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, nil)
 	for _, release := range []string{legacy.Release03, legacy.Release02} {
-		p, _, problems := plan.Names{Topics: b, Semantics: plan.Semantics{Rules: legacy.Stamp{Release: release}.Rules()}}.Compile(t.Context(), []byte(`{"name":"q",`+changeTable+`}`))
+		p, _, problems := plan.Names{Topics: b, Semantics: plan.Semantics{Rules: legacy.Rules{RawDebeziumValues: release != ""}}}.Compile(t.Context(), []byte(`{"name":"q",`+changeTable+`}`))
 		if p == nil {
 			t.Fatal(problems)
 		}

@@ -156,7 +156,7 @@ func (m *managed) storeBeside03(text string) {
 	m.t.Helper()
 	err := m.catalogue.Change(m.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		v := catalogue.Version{
-			ID: ids.Next(), Spec: []byte(text), Shard: m.bus.NewShard(""), Stamp: legacy.Stamp{Release: "0.4", Sessions: 1, Beside03: true},
+			ID: ids.Next(), Spec: []byte(text), Shard: m.bus.NewShard(""), Stamp: catalogue.Stamp{Release: "0.4", Sessions: 1, KeyColumn: true},
 		}
 		return false, catalogue.Put(t, catalogue.Entry{Name: "q", Version: v})
 	})

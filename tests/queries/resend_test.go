@@ -22,7 +22,7 @@ import (
 func (m *managed) storeSpec(release, text string) {
 	m.t.Helper()
 	err := m.catalogue.Change(m.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		v := catalogue.Version{ID: ids.Next(), Spec: json.RawMessage(text), Shard: m.bus.NewShard(""), Stamp: legacy.Stamp{Release: release}}
+		v := catalogue.Version{ID: ids.Next(), Spec: json.RawMessage(text), Shard: m.bus.NewShard(""), Stamp: catalogue.Stamp{Release: release}}
 		if release != legacy.Release02 {
 			v.Sessions = legacy.CurrentSessions
 		}

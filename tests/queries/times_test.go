@@ -320,7 +320,7 @@ func (s *sourceScene) storeAs04(text string) {
 	s.check(s.catalogue.Change(s.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		return false, catalogue.Put(t, catalogue.Entry{Name: p.Name, Version: catalogue.Version{
 			ID: ids.Next(), Spec: json.RawMessage(text), Shard: s.bus.NewShard(""), Tables: p.SourceTables(), Reads: reads,
-			Stamp: legacy.Stamp{Release: legacy.CurrentRelease, Sessions: legacy.CurrentSessions},
+			Stamp: catalogue.Stamp{Release: legacy.CurrentRelease, Sessions: legacy.CurrentSessions},
 		}})
 	}))
 }

@@ -178,7 +178,7 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 		Spec: text, Zones: p.Zones(), SchemasOf: authz.SchemasOf(ctx), Reads: p.Reads(), Tables: p.SourceTables(),
 		StatefulNodes: p.StatefulNodes(), SQL: p.SQLPins(),
 	}
-	if v.Stamp, err = p.Stamp(ctx); err != nil {
+	if v.Stamp, err = catalogue.StampOf(ctx, p); err != nil {
 		return v, err
 	}
 	v.LabelsSeen, err = c.labelsSeen(ctx, p)

@@ -144,7 +144,6 @@ func (s *Service) Restart(ctx context.Context, name string) error {
 		if err := s.compiler.refreshDependencies(authz.Unrestricted(ctx), q, &e.Version); err != nil {
 			return true, err
 		}
-		e.Stamp = e.ForRestart()
 		e.ID, e.Paused = ids.Next(), false
 		var err error
 		if e.Shard, err = s.placer.shardFor(ctx, name); err != nil {

@@ -21,7 +21,7 @@ import (
 func successor(v *catalogue.Query, id string) *catalogue.Version {
 	return &catalogue.Version{
 		ID: id, Spec: v.Spec, Text: v.Text, Shard: v.Shard, SchemasOf: v.SchemasOf, LabelsSeen: v.LabelsSeen,
-		Stamp: v.ForRecomputation(),
+		Stamp: v.Stamp,
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"leat/log/bus"
-	"leat/queries/legacy"
 	"leat/queries/manage"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
@@ -29,8 +28,8 @@ func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string,
 		Preview: func(ctx context.Context, draft spec.Draft) ([][]byte, error) { return m.Previews.SampleOf(ctx, draft) },
 	})
 	names := m.Changes.PlanNames(ctx)
-	stamp := legacy.Stamp{Release: "0.4", Sessions: 1, ExactKeys: true, PushesFilters: true}
-	names.Rules = stamp.Rules()
+	stamp := catalogue.Stamp{Release: "0.4", Sessions: 1, ExactKeys: true, PushesFilters: true}
+	names.Semantics = (&catalogue.Version{Stamp: stamp}).Semantics()
 	names.SQLTables = tables.Resolver(ctx, names)
 	if planner != 0 {
 		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner)

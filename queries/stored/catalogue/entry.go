@@ -7,7 +7,6 @@ import (
 	"leat/codecs"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/legacy"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/plan/statecompat"
@@ -113,8 +112,7 @@ type Version struct {
 	// LabelsSeen says which changes of enums are older than the strings in the spec. A rebuild that the user has not asked
 	// for keeps it.
 	LabelsSeen plan.LabelsSeen `json:"labels_seen,omitempty"`
-	// Stamp selects the rules of earlier releases that the version keeps.
-	legacy.Stamp
+	Stamp
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`
@@ -130,13 +128,6 @@ type Version struct {
 	Refusal *Refusal `json:"refusal,omitempty"`
 	// Settled is set in a replaced version that is kept only for its visible rows.
 	Settled *Settled `json:"settled,omitempty"`
-}
-
-// Semantics returns what the plan of the version keeps from its creation.
-func (v *Version) Semantics() plan.Semantics {
-	return plan.Semantics{
-		Rules: v.Rules(), FixedKeys: true, KeySchemas: append([]string{}, v.KeySchemas...), KeySubjects: v.KeySubjects,
-	}
 }
 
 // WithSpecOf returns the version with the members that an edit changes taken from another one.
