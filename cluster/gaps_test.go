@@ -118,35 +118,6 @@ func testGapOfRefusedProducer(t *testing.T) {
 	wantLastGap(t, r.gaps(t), began, 20*time.Second)
 }
 
-// TestGapsNeedTheClusterVersion: an outage that begins while a member could not apply a gap is not recorded.
-func TestGapsNeedTheClusterVersion(t *testing.T) { virtual(t, testGapsNeedTheClusterVersion) }
-func testGapsNeedTheClusterVersion(t *testing.T) {
-	old := feature.Gaps.Since - 1
-	g := startAt(t, feature.Latest, feature.Latest, old)
-	g.createTopic("t", 1)
-	outage := func(third feature.Version) (stopped time.Time) {
-		for i := range g.nodes {
-			g.stop(i)
-		}
-		stopped = time.Now()
-		time.Sleep(20 * time.Second)
-		g.startAt(feature.Latest, feature.Latest, third)
-		g.wantVersion(third)
-		return stopped
-	}
-	for _, third := range []feature.Version{old, feature.Latest} {
-		outage(third)
-		if gaps := g.nodes[0].gaps(t); len(gaps) > 0 {
-			t.Fatalf("with a member of release %s, the gaps are %v", third, gaps)
-		}
-	}
-	lastWrite := time.Now()
-	stopped := outage(feature.Latest)
-	if gaps := g.nodes[0].gaps(t); gaps.Excuse(stopped.Add(40*time.Second).UnixMilli()) > lastWrite.UnixMilli() {
-		t.Errorf("after the upgrade, the gaps are %v for an outage from %d", gaps, stopped.UnixMilli())
-	}
-}
-
 // TestGapsAreCopied: a restored backup, a new replica and a partition in a new shard all have the earlier gaps.
 func TestGapsAreCopied(t *testing.T) { virtual(t, testGapsAreCopied) }
 func testGapsAreCopied(t *testing.T) {

@@ -24,7 +24,6 @@ import (
 	"leat/cluster/version"
 	"leat/internal/arrival"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/readscope"
 	"leat/log/bus"
 )
@@ -522,11 +521,6 @@ func (t *Topics) CreateTopicWith(
 	}
 	if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
 		return bus.Topic{}, err
-	}
-	if settings.Tiering != (bus.Tiering{}) {
-		if err := t.version.Require(ctx, feature.Tiering); err != nil {
-			return bus.Topic{}, err
-		}
 	}
 	c := retention.CreateCommand(t.newTopic(name, partitions, hash), settings)
 	topic, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)

@@ -148,7 +148,7 @@ func TestVersionIsRaised(t *testing.T) { virtual(t, testVersionIsRaised) }
 func testVersionIsRaised(t *testing.T) {
 	g := startAt(t, vNext, vNext, feature.Oldest)
 	g.wantVersion(feature.Oldest)
-	g.wantHeldBack("[{c true 0.7}]")
+	g.wantHeldBack("[{c true 0.8}]")
 	a := g.nodes[0]
 	wantFault(t, a.version.Require(t.Context(), newest), fault.Unavailable, "not_ready")
 
@@ -173,7 +173,7 @@ func testVersionIsRaised(t *testing.T) {
 // TestUpgradeWithoutAMember: the cluster has the oldest version until the absent member is removed.
 func TestUpgradeWithoutAMember(t *testing.T) {
 	t.Parallel()
-	for _, stored := range []feature.Version{0, v06, feature.Oldest} {
+	for _, stored := range []feature.Version{0, v06, feature.V07, feature.Oldest} {
 		runVirtual(t, fmt.Sprint(uint8(stored)), func(t *testing.T) {
 			g := startAt(t, feature.Oldest, feature.Oldest, 0)
 			g.storeVersion(stored)
@@ -191,14 +191,14 @@ func TestUpgradeWithoutAMember(t *testing.T) {
 	}
 }
 
-// TestOldestVersionIsStored: a cluster of release 0.7 has still stored 0.6, because a member is down. The first upgraded
-// node stores 0.7 although it does not lead, so that the others refuse release 0.6 after a restart too.
+// TestOldestVersionIsStored: a cluster of release 0.8 has still stored 0.7, because a member is down. The first upgraded
+// node stores 0.8 although it does not lead, so that the others refuse release 0.7 after a restart too.
 func TestOldestVersionIsStored(t *testing.T) { virtual(t, testOldestVersionIsStored) }
 func testOldestVersionIsStored(t *testing.T) {
 	g := startAt(t, feature.Oldest, feature.Oldest, feature.Oldest, feature.Oldest, 0)
-	g.storeVersion(v06)
+	g.storeVersion(feature.V07)
 	time.Sleep(4 * members.PollEvery)
-	g.wantStored(v06) // otherwise the upgraded node has nothing to do
+	g.wantStored(feature.V07) // otherwise the upgraded node has nothing to do
 	upgraded := g.follower(bus.MetaShard)
 	g.restartAt(upgraded, feature.Latest)
 	if n := g.nodes[upgraded]; n.version.Stored() != feature.Oldest || n.shards.Meta().Leads() {
@@ -220,7 +220,7 @@ func testNewNodesLearnTheVersion(t *testing.T) {
 		old.supported = feature.Oldest
 		_, err := Open(t.Context(), listening(t, old))
 		wantFault(t, err, fault.Conflict, peer.CodeOldRelease)
-		if !strings.Contains(err.Error(), "runs release 0.7, and the version of the cluster is 0.9") {
+		if !strings.Contains(err.Error(), "runs release 0.8, and the version of the cluster is 0.9") {
 			t.Errorf("the node says: %v", err)
 		}
 	}

@@ -143,18 +143,24 @@ func filesIn(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// TestNoStartBesideRelease06: a node refuses to start beside release 0.6, and says what to do. It leaves its own files
-// unchanged. It announces no version, which would make the members with release 0.7 disconnect the old one.
-func TestNoStartBesideRelease06(t *testing.T) { virtual(t, testNoStartBesideRelease06) }
-func testNoStartBesideRelease06(t *testing.T) {
+// TestNoStartBesideAnOldRelease: a node refuses to start beside release 0.7 or earlier, and says what to do. It leaves
+// its own files unchanged. It announces no version that would make the members with release 0.8 disconnect the old one.
+func TestNoStartBesideAnOldRelease(t *testing.T) {
+	t.Parallel()
+	for _, supports := range []feature.Version{0, feature.V07} {
+		runVirtual(t, supports.String(), func(t *testing.T) { testNoStartBeside(t, supports) })
+	}
+}
+
+func testNoStartBeside(t *testing.T, supports feature.Version) {
 	g := startAt(t, feature.Latest, feature.Oldest, feature.Oldest)
 	g.createTopic("t", 1)
 	g.stop(0)
 	g.stop(1)
-	old := g.downgrade(2, 0)
+	old := g.downgrade(2, supports)
 	before := filesIn(t, g.configs[0].Dir)
-	const want = `node "c" runs release 0.6 or earlier, which cannot work beside release 0.9: first upgrade all nodes to ` +
-		"0.7, one at a time, or stop all nodes and then start them with 0.9"
+	want := `node "c" runs release ` + supports.String() + ", which cannot work beside release 0.9: first upgrade all " +
+		"nodes to 0.8, one at a time, or stop all nodes and then start them with 0.9"
 	if text := g.refusedStart(t, 0); !strings.Contains(text, want) {
 		t.Errorf("the node says: %s", text)
 	}
@@ -177,9 +183,7 @@ func TestMemberReturnsWithAnOlderRelease(t *testing.T) {
 		cluster, member feature.Version
 		refusal         string
 	}{
-		{feature.V07, 0, "runs release 0.6 or earlier, and the version of the cluster is 0.7: start it with release 0.7"},
-		{feature.V07, feature.V07, ""},
-		{feature.V08, 0, "runs release 0.6 or earlier, and the version of the cluster is 0.8"},
+		{feature.V08, 0, "runs release 0.6 or earlier, and the version of the cluster is 0.8: start it with release 0.8"},
 		{feature.V08, feature.V07, "runs release 0.7, and the version of the cluster is 0.8"},
 		{feature.V08, feature.V08, ""},
 		{feature.V09, feature.V08, "runs release 0.8, and the version of the cluster is 0.9"},

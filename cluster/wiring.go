@@ -46,7 +46,6 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.files = log.NewFileCache(n.Watchdog().Watch(c.FS), c.OpenFiles)
 	n.raftLog = host.NewRaftLog(c.Dir, n.files, disk.SegmentBytes(c.FS, c.Dir), c.clustered())
 	n.version = version.NewTracker(cmp.Or(c.supported, feature.Latest), c.clustered(), n.peers, n.shards, n.obstacles)
-	n.shards.Version = n.version.Active
 
 	unwritten := followeradmission.NewBacklog(n.shards, n.raftLog, n.disk, time.Now)
 	n.buffers = shards.NewBuffers(c.Memory, n.shards, n.raftLog)
@@ -93,8 +92,8 @@ func (n *Node) newServices(r, forwarding *routing.Router, shared *topicState) Se
 	documents := &Documents{router: r, shards: n.shards}
 	storage := retention.New(retention.Config{
 		Shards: n.shards, Peers: n.peers, Router: r, Forwarding: forwarding, Documents: documents, Pins: n.Moments,
-		Forwarded: &Documents{router: forwarding, shards: n.shards}, Require: n.version.Require,
-		Disk: n.disk, Memory: c.Memory, Logger: c.Logger,
+		Forwarded: &Documents{router: forwarding, shards: n.shards},
+		Disk:      n.disk, Memory: c.Memory, Logger: c.Logger,
 	})
 	topics := &Topics{
 		router: r, forwarding: forwarding, shards: n.shards, storage: storage, version: n.version, admitter: n.admitter,

@@ -4,7 +4,6 @@ package connectors
 
 import (
 	"cmp"
-	"context"
 
 	"leat/codecs/formats"
 	"leat/connectors/kafkaconn"
@@ -15,7 +14,6 @@ import (
 	"leat/connectors/sources/cdc"
 	kafkasource "leat/connectors/sources/kafka"
 	pgsource "leat/connectors/sources/postgres"
-	"leat/internal/feature"
 	"leat/queries/sink"
 	"leat/queries/sink/kv"
 	"leat/queries/sink/topic"
@@ -30,8 +28,6 @@ type Outside struct {
 	Kafka    *kafkaconn.Connections // for sinks and sources
 	// Schemas is the registry of this cluster, from which sinks to Kafka copy the schemas of keys.
 	Schemas formats.Schemas
-	// Require returns an error if this cluster lacks a feature. It may be nil.
-	Require func(context.Context, feature.Feature) error
 }
 
 // SinkKinds returns all kinds of sinks, with drivers that reach these systems. Messages and completion list the kinds
@@ -43,7 +39,7 @@ func (o Outside) SinkKinds() sink.Kinds {
 		webhook.Kind.With(cmp.Or(o.Webhooks, &webhook.Receivers{})),
 		postgres.Kind.With(o.Postgres),
 		files.Kind.With(o.Files),
-		kafka.Kind.With(kafka.Driver{Connections: o.Kafka, Schemas: o.Schemas, Require: o.Require}),
+		kafka.Kind.With(kafka.Driver{Connections: o.Kafka, Schemas: o.Schemas}),
 	}
 }
 

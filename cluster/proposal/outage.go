@@ -2,7 +2,7 @@ package proposal
 
 import "leat/cluster/internal/wire"
 
-// Outage reports a span of log time in which producers could not write to the shard. It needs feature.Gaps. Its
+// Outage reports a span of log time in which producers could not write to the shard. Its
 // proposal has to have the time 0, because the command has to find the log time that earlier entries have reached.
 type Outage struct {
 	// With NoLeader, FromMs is a time at which the shard still had a working leader, or 0, and ToMs is the election.

@@ -159,7 +159,7 @@ func (o OffsetAtTimestamp) In(r *Replica) (log.Timestamped, error) {
 // Silence reads since when a partition has had no append.
 type Silence struct {
 	ID       state.PartitionID
-	WithGaps bool // a node without feature.Gaps ignores this, and has none
+	WithGaps bool
 }
 
 // Silent is the answer to Silence.

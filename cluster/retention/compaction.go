@@ -13,7 +13,6 @@ import (
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/internal/tick"
 	"leat/log"
@@ -47,7 +46,7 @@ func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 		tombstoneRetention: cmp.Or(settings.Retention.DeletionsMs, bus.DefaultDeletionsMs),
 
 		memoryBytes: s.config.Memory.Pool(memory.Caches).Limit() / 2,
-		pack:        t.Mirrored && s.shards.Version().Has(feature.PackedMirrors),
+		pack:        t.Mirrored,
 	}, err
 }
 

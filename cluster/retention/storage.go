@@ -23,7 +23,6 @@ import (
 	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
-	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/internal/tick"
 	"leat/log"
@@ -47,10 +46,9 @@ type Config struct {
 	Peers  *members.Peers
 	// Router routes client requests. It may fail with NotLeader instead of forwarding them to the shard's leader.
 	Router     *routing.Router
-	Forwarding *routing.Router                              // always forwards commands to the shard's leader
-	Documents  Transactor                                   // executes document transactions through Config.Router
-	Forwarded  Transactor                                   // is like Documents, but uses Config.Forwarding
-	Require    func(context.Context, feature.Feature) error // fails if the cluster's version lacks the feature
+	Forwarding *routing.Router // always forwards commands to the shard's leader
+	Documents  Transactor      // executes document transactions through Config.Router
+	Forwarded  Transactor      // is like Documents, but uses Config.Forwarding
 	Pins       Pins
 	Disk       *disk.Space
 	Memory     *memory.Budget

@@ -12,7 +12,6 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -73,11 +72,6 @@ func (s *Storage) tryChange(
 	}
 	if t != nil && t.Owned && changed.Retention.Cleanup != old.Retention.Cleanup {
 		return bus.OwnedError(t.Name, bus.AlwaysCompacted)
-	}
-	if changed.Tiering != old.Tiering {
-		if err := s.config.Require(ctx, feature.Tiering); err != nil {
-			return err
-		}
 	}
 	was, is := old.Retention.Cleanup.Compacts(), changed.Retention.Cleanup.Compacts()
 	if t != nil && is && !was {

@@ -7,7 +7,6 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -26,15 +25,13 @@ func (l *Leadership) servedAtEnd() time.Time {
 	return time.Now().Add(-failsUnnoticed)
 }
 
-func (s *Shard) recordsOutages() bool { return s.ID != bus.MetaShard && s.version().Has(feature.Gaps) }
-
 // announce proposes the outages that are not known to be applied: the one before the election of this node, and the one
 // in which it refuses writes. The caller's proposal follows in raft's queue, so announce does not wait. If that
 // proposal succeeds, the caller has to call done.
 func (s *Shard) announce(lead *Leadership) (done func(), err error) {
 	refused, isDue := s.refusals.due(s.Clock.NowMs)
 	isNew := s.announced.Load() != lead
-	if !isNew && !isDue || !s.recordsOutages() {
+	if !isNew && !isDue || s.ID == bus.MetaShard {
 		return func() {}, nil
 	}
 	p := proposal.Begin(nil)

@@ -5,6 +5,7 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/cluster/state"
+	"leat/log/bus"
 )
 
 // A leader that refuses writes for lack of space has an outage too, but log time goes on during it. So the outage is
@@ -60,7 +61,7 @@ func (r *refusals) recorded(c proposal.Outage) {
 // NoteRefusal notes that this node, as the leader, refuses producers' writes now. It reports whether the shard's next
 // proposal will record that.
 func (s *Shard) NoteRefusal(cause proposal.OutageCause) (isDue bool) {
-	if !s.recordsOutages() {
+	if s.ID == bus.MetaShard {
 		return false
 	}
 	s.refusals.note(s.Clock.NowMs(), cause)

@@ -20,7 +20,6 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/state"
 	"leat/cluster/tier/archive"
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -32,8 +31,6 @@ type Set struct {
 	// so that a name stays in its shard when shards are added.
 	InitialCount int
 	Health       *Health
-	// Version returns the version of the cluster. It has to be set before a shard is created.
-	Version func() feature.Version
 	// Archive reads the object store. It has to be set before a shard is created.
 	Archive *archive.Archive
 

@@ -20,7 +20,6 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/repair"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -44,7 +43,6 @@ type Shard struct {
 	ComparedIndex atomic.Uint64
 	host          *dragonboat.NodeHost
 	sessions      sessions
-	version       func() feature.Version
 	announced     atomic.Pointer[Leadership] // the last leadership of this node whose election is in the raft log
 	refusals      refusals
 	local         *Local     // nil if this node has no replica
@@ -92,7 +90,6 @@ func (set *Set) newShard(
 	}
 	s.Reader = reads.NewReader(set.scope, own, leader, oldReader)
 	s.leader.Store(&Leadership{since: time.Now(), Changed: make(chan struct{})})
-	s.version = set.Version
 	s.Coalescer = batch.NewCoalescer(s, clock.ProposalMs)
 	s.Growth = admission.NewGrowthInFlight(id)
 	s.ReadGate = batch.NewReadGate(s.ReadIndex)

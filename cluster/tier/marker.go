@@ -14,7 +14,6 @@ import (
 	"leat/cluster/state"
 	"leat/cluster/tier/place"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/tick"
 	"leat/log/bus"
 )
@@ -70,7 +69,7 @@ func (m *marker) run(ctx context.Context) {
 		if m.failure.Get() != nil || m.place.Failure() != nil {
 			pause = markerRetry
 		}
-		mayChoose := m.config.Shards.Meta().Leads() && m.config.Shards.Version().Has(feature.Tiering)
+		mayChoose := m.config.Shards.Meta().Leads()
 		if p.Name == "" && !mayChoose || p.Name == checkedName && time.Since(checked) < pause {
 			continue
 		}
@@ -148,9 +147,6 @@ func (m *marker) store(ctx context.Context, p prefix) error {
 // use returns the prefix for an upload, or why nothing may move. Before the first upload, every node must have read the
 // marker. Later a node that is down does not count, or its absence would fill the disks of the others.
 func (m *marker) use(ctx context.Context) (string, error) {
-	if err := m.config.Shards.Version().Require(feature.Tiering); err != nil {
-		return "", err
-	}
 	p := m.prefix()
 	if p.Name == "" || m.found() != p.Name {
 		if err := m.place.Failure(); err != nil {

@@ -15,8 +15,7 @@ func (e *runningNode) wireSources(c Settings, subjects *registry.Registry, logge
 	own, kinds := e.node.Forwarding, c.Machine.Databases
 	if kinds == nil {
 		kinds = c.outside.SourceKinds(kafka.Cluster{
-			Topics: own.Topics, Storage: own.Storage, Registry: subjects, Version: own.Admin.Version,
-			Tiers: e.tiersNewTopics,
+			Topics: own.Topics, Storage: own.Storage, Registry: subjects, Tiers: e.tiersNewTopics,
 		})
 	}
 	e.sources = source.NewManager(source.Config{

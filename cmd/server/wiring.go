@@ -68,7 +68,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	name := cmp.Or(c.NodeID, "1") // a lone node needs no --node-id
 	subjects := registry.New(own.Documents, registry.Limits{Memory: e.memory.Pool(memory.Caches)})
 	e.schemas = formats.NewCache(e.memory.Pool(memory.Caches))
-	c.outside.Schemas, c.outside.Require = subjects, own.Admin.Require
+	c.outside.Schemas = subjects
 	spaces := kv.New(e.node.Documents, e.node.Admin, c.Limits.WithDefaults().KV())
 	e.crashes = openCrashLog(c.DataDir, c.Machine, logger)
 	e.wireLocalStores(c, logger.With("component", "queries"))

@@ -7,36 +7,8 @@ import "leat/internal/fault"
 // Each feature is a variable in this file, until Oldest reaches its version.
 type Feature struct {
 	Since Version
-	Name  string // completes "release 0.7 has no"
+	Name  string // completes "release 0.8 has no"
 }
-
-// Edits are the edits of a query that keep its state, although they change what the state holds or how it is read.
-var Edits = Feature{Since: V08, Name: "edits of this kind that keep the state"}
-
-// Gaps are the outages that the leaders of shards record, see bus.Gap.
-var Gaps = Feature{Since: V08, Name: "gaps in log time"}
-
-// Patterns are stored queries with the field "pattern".
-var Patterns = Feature{Since: V08, Name: "patterns"}
-
-// LagWithoutKey are stored queries with a "lag" that has no "by".
-var LagWithoutKey = Feature{Since: V08, Name: "lags without a key"}
-
-// PackedMirrors are compressed batches in mirrored topics, including the sparse ones that compaction leaves. A node
-// without it cannot read the latter, and would send the former to Kafka's consumers as they are.
-var PackedMirrors = Feature{Since: V08, Name: "compressed copies of Kafka's topics"}
-
-// KafkaNames are a topic of positions and a prefix of transactional IDs that the connection of a sink has chosen.
-var KafkaNames = Feature{Since: V08, Name: "options positions_topic and transactional_id_prefix"}
-
-// LateVersions are the late rows that a temporal join keeps in its state.
-var LateVersions = Feature{Since: V08, Name: "late rows in joined tables"}
-
-// JoinBlocks are the blocks in which a join of streams stores the rows that it looks up by key.
-var JoinBlocks = Feature{Since: V08, Name: "blocks of rows in joins"}
-
-// Tiering is the object store for old records, with the settings of topics for it.
-var Tiering = Feature{Since: V08, Name: "object store for old records"}
 
 // WebhookVariables are the options with which a webhook takes its URL and its headers from the node's environment.
 var WebhookVariables = Feature{Since: V09, Name: "options url_env and headers_env"}

@@ -19,7 +19,7 @@ const (
 
 	// Oldest is the lowest version at which this program runs. A cluster that has stored a lower one, or none, is raised
 	// to it.
-	Oldest = V07
+	Oldest = V08
 	// Latest is the highest version that this program supports.
 	Latest = V09
 )
@@ -27,7 +27,7 @@ const (
 // String returns the number of the release that introduced v.
 func (v Version) String() string {
 	switch {
-	case v < Oldest:
+	case v < V07:
 		return "0.6 or earlier"
 	case v > Latest:
 		return "later than " + Latest.String()

@@ -34,7 +34,7 @@ func (r *spillRun) entries() string {
 }
 
 // TestIndexFormats: the files with "entries" in their names were written by release 0.7, and must never change. A join
-// that keeps the old format stores the same bytes. It continues from both formats.
+// with swapLists stores the same bytes. It continues from both formats.
 func TestIndexFormats(t *testing.T) {
 	t.Parallel()
 	eachIndexedJoin(t, 50, func(t *testing.T, c Config) {
@@ -57,7 +57,7 @@ func TestIndexFormats(t *testing.T) {
 			if got != string(want) {
 				t.Errorf("the store has\n%s\nand %s has\n%s", got, path, want)
 			}
-			r.keepsOld = false
+			r.upgrade()
 			r.restart()
 			for _, run := range []*spillRun{plain, r.spillRun} {
 				run.feed(2, 111, []givenRow{{120, 2, 2}, {121, 3, 3}}, 1)

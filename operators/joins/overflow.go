@@ -25,9 +25,8 @@ type overflow struct {
 	*settings
 	rows     *keyed.Multimap
 	expiring [2]*blocks.Queue
-	old      [2]*blocks.Queue  // see oldindex.go
-	inserted *[2]*blocks.Queue // the lists that get new rows: expiring or old
-	matched  *markSet          // the marks that rows get later; nil = their entries are written again
+	old      [2]*blocks.Queue // see oldindex.go
+	matched  *markSet         // the marks that rows get later; nil = their entries are written again
 
 	name, rank, value []byte // buffers
 }
@@ -36,7 +35,6 @@ func (o *overflow) init(s *settings, lists blocks.Lists, matched *markSet) {
 	o.settings, o.rows, o.matched = s, keyed.NewMultimap(), matched
 	o.expiring = [2]*blocks.Queue{lists.Queue([]byte{'L'}), lists.Queue([]byte{'R'})}
 	o.old = [2]*blocks.Queue{lists.Queue([]byte{'l'}), lists.Queue([]byte{'r'})}
-	o.inserted = &o.expiring
 }
 
 func (o *overflow) isEmpty() bool { return o.rows.Len() == 0 }
@@ -52,7 +50,7 @@ func (o *overflow) insert(r *rowView) {
 	o.rank, o.value = r.appendRank(o.rank[:0]), o.appendStored(o.value[:0], r)
 	o.rows.Insert(name, o.rank, o.value)
 	o.value = append(binary.AppendUvarint(o.value[:0], uint64(len(o.value))), name...)
-	o.inserted[r.lane.side].Add(o.rank, o.value)
+	o.expiring[r.lane.side].Add(o.rank, o.value)
 }
 
 // readListed decodes the value of a record in the lists.
@@ -66,7 +64,7 @@ func readListed(value []byte) (name []byte, valueBytes int) {
 }
 
 func (o *overflow) endRun() {
-	for _, q := range o.inserted {
+	for _, q := range o.expiring {
 		q.EndRun()
 	}
 }

@@ -21,8 +21,6 @@ type rowIndex struct {
 	*settings
 	blocks   rowBlocks
 	overflow overflow
-
-	keepsOld func() bool // see Join.KeepIndexFormatWhile; nil = never
 }
 
 // newRowIndex returns an empty index. matched is nil if the join pairs its rows on arrival.
@@ -64,7 +62,6 @@ func (x *rowIndex) newerSpaces() []*keyed.Space {
 // prepare takes a step to build the hash table or to convert old rows. Until it returns false, only insert, endRun and
 // firstTime may be called.
 func (x *rowIndex) prepare() (worked bool) {
-	x.updateFormat()
 	if x.blocks.loader != nil {
 		x.spill(x.blocks.load())
 	} else if !x.convert() {
@@ -91,7 +88,7 @@ func (x *rowIndex) spill(rows []rowView) {
 
 // insert adds a new row. The ranks of the rows have to ascend until endRun.
 func (x *rowIndex) insert(r *rowView) {
-	if x.keepsOld != nil || !x.blocks.insert(r) {
+	if !x.blocks.insert(r) {
 		x.overflow.insert(r)
 	}
 }

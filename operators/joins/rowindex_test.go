@@ -24,18 +24,40 @@ type indexRun struct {
 func newIndexRun(t *testing.T, c Config, hotBytes int, keepsOld bool) *indexRun {
 	r := &indexRun{spillRun: newSpillRun(t, c, hotBytes), limit: math.MaxInt64, keepsOld: keepsOld}
 	r.configure = func(j *Join) {
-		j.KeepIndexFormatWhile(func() bool { return r.keepsOld })
-		j.LimitIndex(r.limit)
+		if r.keepsOld {
+			swapLists(j)
+			j.LimitIndex(0)
+		} else {
+			j.LimitIndex(r.limit)
+		}
 	}
 	r.configure(r.join)
 	return r
+}
+
+// swapLists exchanges the old lists of a join with the present ones. Without room for blocks, such a join stores its
+// rows as release 0.7 did, and converts none.
+func swapLists(j *Join) {
+	o := &j.disk.index.overflow
+	o.old, o.expiring = o.expiring, o.old
+}
+
+// upgrade ends the old format.
+func (r *indexRun) upgrade() {
+	if r.keepsOld {
+		r.keepsOld = false
+		swapLists(r.join)
+		r.join.LimitIndex(r.limit)
+	}
 }
 
 func (r *indexRun) index() *rowIndex { return r.join.disk.index }
 
 func (r *indexRun) setLimit(bytes int64) {
 	r.limit = bytes
-	r.join.LimitIndex(bytes)
+	if !r.keepsOld {
+		r.join.LimitIndex(bytes)
+	}
 }
 
 // hasOldRows reports whether rows have yet to be converted.
@@ -104,7 +126,9 @@ func TestPlacesOfRowsChangeNoResult(t *testing.T) {
 			if changes > 0 && random.IntN(8) == 0 {
 				changes--
 				r.setLimit([]int64{0, random.Int64N(2000), math.MaxInt64, math.MaxInt64}[random.IntN(4)])
-				r.keepsOld = r.keepsOld && random.IntN(3) > 0
+				if random.IntN(3) == 0 {
+					r.upgrade()
+				}
 			}
 			mixed += bit(r.index().blocks.journal.Len() > 0 && !r.index().overflow.isEmpty())
 			return disturb()
@@ -199,10 +223,10 @@ func TestRowsMoveInSteps(t *testing.T) {
 		}
 		w := dataflow.Time(n + reach*bit(!c.OnArrival)) // all pairs are made, and no row has expired
 		both(0, [2]int64{2, 3}, w)
+		r.upgrade()
 		if all, _ := r.join.IndexBytes(); all > 0 || !r.hasOldRows() {
 			t.Fatalf("the join has not kept the old format, and has a table of %d bytes", all)
 		}
-		r.keepsOld = false
 		if crashes := crashing(w); crashes < 3 || r.hasOldRows() || !r.index().overflow.isEmpty() {
 			t.Fatalf("after %d crashes, %d rows are not in blocks", crashes, r.index().overflow.rows.Len())
 		}

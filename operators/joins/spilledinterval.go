@@ -91,7 +91,6 @@ func (m *spilledInterval) isPartner(side int) bool { return side == Right || m.e
 
 func (m *spilledInterval) add(rows []rowView) {
 	slices.SortFunc(rows, compareRows)
-	m.index.updateFormat()
 	for i := range rows {
 		if r := &rows[i]; len(r.key) > 0 && m.isPartner(r.lane.side) {
 			m.index.insert(r)

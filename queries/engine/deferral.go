@@ -49,10 +49,6 @@ type deferral struct {
 	origin    json.RawMessage // what the plan was compiled from, see Config.Origin
 	transient bool            // no job continues from this job's checkpoints
 
-	// At most one of these is set, and only for a plan with a temporal join; see Job.gateLateVersions.
-	keepsLate   bool // the join keeps the late rows of its table
-	awaitsRaise bool // it will begin to keep them at a moment that a recomputation could not find again
-
 	enabled  bool
 	since    time.Time // when the first epoch with unsaved state began
 	mustSave bool      // the next commit has to save the state
@@ -84,7 +80,7 @@ func (d *deferral) enable(overlaps bool) {
 	// A guided partition stops taking its watermark from the upstream query at an unpredictable time. That changes
 	// which rows are late, so the state could not be recomputed.
 	guided := d.store.Saved.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Guided })
-	d.enabled = d.flow.stateful && overlaps && !guided && !d.awaitsRaise && d.isPossible()
+	d.enabled = d.flow.stateful && overlaps && !guided && d.isPossible()
 }
 
 // isActive reports whether the last epoch commit omitted the operator state.
@@ -125,7 +121,7 @@ func (d *deferral) next(began time.Time) *checkpoint.DeferredState {
 	last := d.store.LastEpoch()
 	next := checkpoint.DeferredState{
 		Sources: last.Sources, Rows: last.Rows, StateBytes: last.StateBytes, Steps: last.Steps, Advanced: last.Advanced,
-		Origin: d.origin, KeepsLate: d.keepsLate,
+		Origin: d.origin, KeepsLate: len(d.flow.temporal) > 0,
 	}
 	if last.Deferred != nil {
 		next = *last.Deferred

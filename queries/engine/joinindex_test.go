@@ -2,13 +2,10 @@ package engine
 
 import (
 	"slices"
-	"sync/atomic"
 	"testing"
 
-	"leat/internal/feature"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/output"
 	"leat/queries/stored/checkpoint"
 )
 
@@ -35,52 +32,6 @@ func eachJoinWithIndex(t *testing.T, n int, o Options, test func(t *testing.T, s
 			})
 		})
 	}
-}
-
-// hasBlocks reports whether a transaction writes to a space that the joins of release 0.7 do not have.
-func (s *spillTrial) hasBlocks(txn bus.Txn) bool {
-	for _, a := range txn.Appends {
-		if a.Topic != output.Keyed.Topic(s.config.ID) {
-			continue
-		}
-		cursor := a.Block.Records(0, 0)
-		for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
-			if len(r.Key) >= 3 && r.Key[2]&0x7F >= 3 {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// TestJoinBlocksAwaitTheRaise: a join stores nothing new while a node of 0.7 may have to continue it.
-func TestJoinBlocksAwaitTheRaise(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	o := Options{KeyedMemory: 100_000, BatchRows: 100, EpochRows: 100}
-	eachJoinWithIndex(t, 3000, o, func(t *testing.T, s *spillTrial, finish func()) {
-		var raised atomic.Bool
-		s.config.Version = func() feature.Version {
-			if raised.Load() {
-				return feature.V08
-			}
-			return feature.V07
-		}
-		oldEpochs, early, later := 0, false, false
-		s.bus.Watch(func(txn bus.Txn) {
-			s.note(txn)
-			has := s.hasBlocks(txn)
-			early, later = early || has && !raised.Load(), later || has
-			if s.diskBytes > 0 {
-				oldEpochs++
-			}
-			raised.Store(oldEpochs > 5)
-		})
-		finish()
-		if early || !later {
-			t.Errorf("blocks before the raise: %t, and after it: %t", early, later)
-		}
-	})
 }
 
 // TestIndexDoesNotLengthenTheStateLog: a restore loads all rows of the state log, also those that have since moved to

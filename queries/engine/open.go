@@ -75,10 +75,7 @@ func (j *Job) build(ctx context.Context) error {
 			return fault.New(fault.Corrupt, "corrupt_record", "restore query %q: %w", j.plan.Name, err)
 		}
 	}
-	j.gateLateVersions(built.TemporalJoins)
-	for _, join := range built.IndexedJoins {
-		join.KeepIndexFormatWhile(func() bool { return j.lacks(feature.JoinBlocks) })
-	}
+	j.repeatLateDrops(built.TemporalJoins)
 	built.Hashes.Job, built.Hashes.Unsaved = j.store.Saved.Generation, func() bool { return j.lacks(feature.Changes) }
 	j.workers.readAhead = newReadAhead(ctx, &j.flow, &j.state.Keyed)
 	j.flow.setOperators(ctx, &built, j.workers.readAhead)

@@ -25,7 +25,7 @@ func (p *Plan) compat() *statecompat.Plan {
 // editable is like compat, with the fields that only the comparison of an edit needs.
 func (p *Plan) editable() *statecompat.Plan {
 	d, t := p.compat(), p.tracer()
-	d.Obstacle, d.HasPlaces = p.obstacle, p.Places() != nil
+	d.Obstacle = p.obstacle
 	for i, s := range p.stages {
 		stage := d.Stages[i]
 		stage.Groups, stage.ViewsGroups = t.grouping(s), s.Final && p.viewedGroups() != nil

@@ -85,18 +85,6 @@ func (p *Plan) HasLookup() bool {
 	return slices.ContainsFunc(p.stages, func(s *stage) bool { return len(s.lookups) > 0 })
 }
 
-// HasLagWithoutKey reports whether a stage of the query has a "lag" without "by".
-func (p *Plan) HasLagWithoutKey() bool {
-	for _, s := range p.stages {
-		for _, step := range s.steps {
-			if l, is := step.(*lagStep); is && len(l.by) == 0 {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // Subject identifies the query and its language, so that messages can word their advice for it.
 func (p *Plan) Subject() advice.Subject { return p.query.Subject() }
 

@@ -317,15 +317,3 @@ func TestLimitsOfPlaces(t *testing.T) {
 		m.wantRebuild(sums(0, 0), "/aggregate")
 	})
 }
-
-// TestEditOfAggregatesNeedsItsFeature: a node of release 0.7 knows no places, not even for a new name.
-func TestEditOfAggregatesNeedsItsFeature(t *testing.T) {
-	withSales(t, func(t *testing.T, m *managed) {
-		m.create(totalsOf(`"s":"sum(v)"`))
-		m.wantRebuild(totalsOf(`"total":"sum(v)"`), "/aggregate")
-		m.mustEdit(totalsOf(`"s":"sum( v )"`))
-		if q, err := m.catalogue.Find("q"); err != nil || q.Places != nil {
-			t.Errorf("places %v, error %v", q.Places, err)
-		}
-	}, beforeTheUpgrade)
-}

@@ -151,18 +151,6 @@ func TestEditOfDelaysInAJoin(t *testing.T) {
 	})
 }
 
-// TestEditsDuringAnUpgrade: an edit that a node of the previous release would get wrong needs a rebuild, as it did.
-func TestEditsDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		m := startManager(t, querytest.Bus(t, recordsAt(1)), "one", beforeTheUpgrade)
-		defer m.stop()
-		m.create(liveSpec)
-		m.wantRebuild(strings.Replace(liveSpec, `"tumbling":10`, `"tumbling":10,"allowed_lateness":5`, 1), "/window")
-		m.mustEdit(strings.Replace(liveSpec, `"event_time":"t"`, `"event_time":"t","idle_timeout":"1s"`, 1))
-	})
-}
-
 // TestEditOfASourceFilter: a window that has rows of the old filter is null, and a later one has those of the new one.
 func TestEditOfASourceFilter(t *testing.T) {
 	t.Parallel()

@@ -379,21 +379,3 @@ func TestSkippedAttempts(t *testing.T) {
 		}
 	})
 }
-
-// TestPatternBeforeTheUpgrade: a node of the previous release could not read the spec, so no call stores it.
-func TestPatternBeforeTheUpgrade(t *testing.T) {
-	withSales(t, func(t *testing.T, m *managed) {
-		_, _, _, created := m.Changes.Create(t.Context(), []byte(ovenSpec))
-		_, _, _, err := m.Changes.Create(t.Context(), []byte(lagWithoutKey))
-		if fault.CodeOf(err) != "not_ready" {
-			t.Errorf("a lag without a key: got %v, want not_ready", err)
-		}
-		m.create(liveSpec)
-		_, rebuilt := m.rebuild(ovenSpec)
-		for _, err := range []error{created, rebuilt} {
-			if fault.CodeOf(err) != "not_ready" || !strings.Contains(err.Error(), "has no patterns") {
-				t.Errorf("got %v, want not_ready", err)
-			}
-		}
-	}, beforeTheUpgrade)
-}

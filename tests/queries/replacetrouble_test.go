@@ -9,10 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/manage"
-	"leat/queries/manage/change"
 	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -177,31 +175,6 @@ func TestReplaceWhileItMoves(t *testing.T) {
 			}
 		})
 	}
-}
-
-// TestReplaceBeforeTheUpgrade: nothing is stored that a node of the last release would take for a rebuild.
-func TestReplaceBeforeTheUpgrade(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b := querytest.Bus(t, []string{`{"v":9}`})
-		m := startManager(t, b, "one", beforeTheUpgrade, func(c *manage.ManagerConfig) { c.Sinks = b.Sinks() })
-		defer m.stop()
-		m.create(alertSpec("v > 5", ""))
-		next := alertSpec("v > 0", `,"aggregate":{"n":"count()"}`+keepsGroups)
-		if _, err := m.startReplacing(next); fault.CodeOf(err) != "not_ready" {
-			t.Errorf("Replace: %v", err)
-		}
-		if _, err := m.Changes.Redefine(t.Context(), change.Redefinition{Name: "q", Spec: []byte(next)}); err == nil ||
-			!strings.Contains(err.Error(), "a second time") {
-			t.Errorf("Redefine: %v", err)
-		}
-		if _, err := m.edit(next); err == nil || !strings.Contains(err.Error(), rebuildQ) {
-			t.Errorf("Edit: %v", err)
-		}
-		if s := m.status("q"); s.Rebuild != nil {
-			t.Errorf("%+v", s.Rebuild)
-		}
-	})
 }
 
 // TestReplaceEventsByAView: a topic gets each row of a new view in the partition of its key. Equal events of the old

@@ -3,12 +3,9 @@ package queries
 import (
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
-	"leat/internal/feature"
-	"leat/queries/manage"
 	"leat/queries/querytest"
 )
 
@@ -78,7 +75,7 @@ func TestJoinedVersions(t *testing.T) {
 	} {
 		for _, restarts := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				prices, warnings := c.run(t, restarts, 0)
+				prices, warnings := c.run(t, restarts)
 				if prices != c.want {
 					t.Errorf("%s, restarts %t: %s, want %s", c.name, restarts, prices, c.want)
 				}
@@ -90,23 +87,8 @@ func TestJoinedVersions(t *testing.T) {
 	}
 }
 
-// TestLateVersionsDuringAnUpgrade: a late row is dropped while a node of 0.7 may have to continue the query. The
-// running query keeps those that come after the raise.
-func TestLateVersionsDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	c := versionsCase{on: "sku", right: `,"event_time":"t"`, records: []keyed{
-		rec("a", `{"sku":"a","p":5,"t":1000}`), rec("b", `{"sku":"b","t":1010}`), rec("a", `{"sku":"a","p":6,"t":1001}`),
-		rec("b", `{"sku":"b","t":1030}`), rec("a", `{"sku":"a","p":7,"t":1002}`),
-	}}
-	synctest.Test(t, func(t *testing.T) {
-		if prices, _ := c.run(t, false, 3); prices != "5 5 5 7 7" {
-			t.Errorf("the prices are %s, want 5 5 5 7 7", prices)
-		}
-	})
-}
-
-// run returns the results. The cluster has the version 0.7 for the records before the index raisedAt.
-func (c *versionsCase) run(t *testing.T, restarts bool, raisedAt int) (prices, warnings string) {
+// run returns the results.
+func (c *versionsCase) run(t *testing.T, restarts bool) (prices, warnings string) {
 	b := querytest.Bus(t, nil)
 	if err := b.CreateTopic("sales", 1); err != nil {
 		t.Fatal(err)
@@ -117,18 +99,10 @@ func (c *versionsCase) run(t *testing.T, restarts bool, raisedAt int) (prices, w
 			t.Fatal(err)
 		}
 	}
-	var version atomic.Uint32
-	version.Store(uint32(feature.V07))
-	m := startManager(t, b, "one", func(c *manage.ManagerConfig) {
-		c.Version = func() feature.Version { return feature.Version(version.Load()) }
-	})
+	m := startManager(t, b, "one")
 	m.create(`{"name":"q","join":{"type":"left","on":[["sku","` + c.on + `"]],"left":{"topic":"sales"},` +
 		`"right":{"topic":"in","table":{"ttl":"1h"}` + c.right + `}},"select":{"p":"right.p"}}`)
 	for i, r := range c.records {
-		if i == raisedAt {
-			synctest.Wait()
-			version.Store(uint32(feature.V08))
-		}
 		r.appendTo(t, b, int64(1000+10*i))
 		sell(int64(1005 + 10*i))
 		if restarts {

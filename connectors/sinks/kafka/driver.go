@@ -8,7 +8,6 @@ import (
 
 	"leat/codecs/formats"
 	"leat/connectors/kafkaconn"
-	"leat/internal/feature"
 	"leat/queries/sink"
 	"leat/queries/sink/remote"
 )
@@ -21,8 +20,6 @@ type Driver struct {
 	Connections *kafkaconn.Connections
 	// Schemas is Leat's own registry, to which the schema IDs in kept keys refer.
 	Schemas formats.Schemas
-	// Require returns an error if Leat's cluster lacks a feature. If it is nil, the cluster has all.
-	Require func(context.Context, feature.Feature) error
 }
 
 var _ sink.BrokerDriver = Driver{}
@@ -53,9 +50,6 @@ func (d Driver) Probe(ctx context.Context, query string, s *sink.Sink) (warnings
 		return nil, err
 	}
 	n := namesOf(connection)
-	if err := d.requireNames(ctx, n); err != nil {
-		return nil, err
-	}
 	if warnings, err = connection.Check(ctx); err != nil {
 		return nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"leat/connectors/kafkaconn"
-	"leat/internal/feature"
 	"leat/log"
 	"leat/queries/sink/remote"
 )
@@ -28,23 +27,12 @@ func storedNames(p *remote.Progress) names {
 // transactionalID begins with the prefix and the name of the query, so that an ACL can name either as a prefix.
 func (n names) transactionalID(query, run string) string { return n.idPrefix + query + "-" + run }
 
-// requireNames refuses other names than the defaults while a node of the cluster might not find the position there.
-func (d Driver) requireNames(ctx context.Context, n names) error {
-	if n == storedNames(&remote.Progress{}) || d.Require == nil {
-		return nil
-	}
-	return d.Require(ctx, feature.KafkaNames)
-}
-
 // adoptNames changes to the names of the connection. It first fences the writers with the earlier names, and stores
 // their last position as the progress. So no row is lost or repeated, even if nodes disagree about the names.
 func (w *writer) adoptNames(ctx context.Context) error {
 	from, to := storedNames(&w.Saved), namesOf(w.connection)
 	if from == to && w.Saved.PositionsTopic != "" {
 		return nil
-	}
-	if err := w.driver.requireNames(ctx, to); err != nil {
-		return err
 	}
 	// A progress without names is of release 0.7, unless an edit has begun it.
 	hasPosition := w.positionsFrom != unwritten && (w.Saved.PositionsTopic != "" || w.Saved.Edit == 0)

@@ -1,14 +1,12 @@
 package kafka
 
 import (
-	"context"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/internal/feature"
 	"leat/log"
 	"leat/queries/sink/remote"
 )
@@ -39,9 +37,6 @@ func TestOwnNames(t *testing.T) {
 	t.Parallel()
 	withRig(t, "", idRows(4), func(t *testing.T, g *rig) {
 		g.setOptions(teamNames)
-		g.driver.Require = func(_ context.Context, f feature.Feature) error { return feature.Oldest.Require(f) }
-		g.expectWait(g.attempt(), "finish the upgrade")
-		g.driver.Require = nil
 		g.must(writeTo(t.Context(), g.open(), 2))
 		g.must(g.attempt())
 		g.expectValues(g.rows...)

@@ -13,7 +13,6 @@ import (
 	"leat/codecs/registry"
 	"leat/connectors/kafkaconn"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/source"
@@ -42,7 +41,6 @@ type Cluster struct {
 	Topics   MirrorAdmin
 	Storage  Storage
 	Registry *registry.Registry
-	Version  func() feature.Version
 	// Tiers reports whether the records of a new mirror move to an object store, unless it is compacted.
 	Tiers func() bool
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/codecs/recordbatch"
-	"leat/internal/feature"
 	"leat/log"
 	"leat/queries/source"
 )
@@ -86,7 +85,7 @@ func stableOffset(answer *kmsg.FetchResponseTopicPartition) int64 {
 // copyRecords passes the records of the reader to the writer. complete is false if it has met an obstacle.
 func (c *copier) copyRecords(ctx context.Context, p *partition, highWatermark int64) (complete bool, _ error) {
 	var record log.Record
-	at, packs := p.at, c.cluster.Version().Has(feature.PackedMirrors)
+	at := p.at
 	for c.reader.Next(&record) {
 		if size := len(record.Key) + len(record.Value) + len(record.Headers); size > c.host.MaxRecordBytes {
 			c.writer.advance(p, at)
@@ -111,11 +110,7 @@ func (c *copier) copyRecords(ctx context.Context, p *partition, highWatermark in
 		} else if looksFramed(frameableValue(&record)) {
 			at.Untranslated = true
 		}
-		if packs {
-			c.writer.packer.Add(&c.writer.block, &c.reader, &record, changed)
-		} else {
-			c.writer.block.AddRecord(&record)
-		}
+		c.writer.packer.Add(&c.writer.block, &c.reader, &record, changed)
 		at.Position = c.reader.Position()
 		if c.writer.isFull() {
 			c.writer.advance(p, at)

@@ -161,12 +161,10 @@ func (c *cascade) recompute(q *catalogue.Query, text []byte, next *plan.Plan) (*
 // canHandOver reports whether built can take over from q. It returns an error if that is only a matter of time.
 func (s *Service) canHandOver(ctx context.Context, q, built *catalogue.Query) (bool, error) {
 	// During an upgrade the results get no difference. A rebuild corrects them too, but it repeats the rows of sinks.
-	needed := feature.Edits
 	if q.Unreadable == nil && difference.Between(q, built) != nil && !s.losses.Repeats(q, built) {
-		needed = feature.Changes
-	}
-	if has, err := s.compiler.clusterHas(ctx, needed); !has {
-		return false, err
+		if has, err := s.compiler.clusterHas(ctx, feature.Changes); !has {
+			return false, err
+		}
 	}
 	if s.isSwitching(q) {
 		return false, errSwitching(q)

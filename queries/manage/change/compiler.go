@@ -154,16 +154,6 @@ func (c *compiler) compileWith(
 // versionOf returns the catalogue.Version to store for a spec. text is the compacted spec, and p is its plan. The
 // caller sets ID, Text, Shard and Formats.
 func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v catalogue.Version, err error) {
-	if p.HasPattern() {
-		if err := c.require(ctx, feature.Patterns); err != nil {
-			return v, err
-		}
-	}
-	if p.HasLagWithoutKey() {
-		if err := c.require(ctx, feature.LagWithoutKey); err != nil {
-			return v, err
-		}
-	}
 	if err := c.requireLiveFrom(ctx, p.HasLiveFrom()); err != nil {
 		return v, err
 	}

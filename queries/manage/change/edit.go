@@ -162,7 +162,7 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 		changes.NoteDeadLetters()
 	}
 	e.changes = changes
-	if err := s.checkChanges(ctx, q, changes); err != nil {
+	if err := checkChanges(q, changes); err != nil {
 		return err
 	}
 	if changes.ChooseSchema() {
@@ -230,37 +230,14 @@ func (c *compiler) editNames(ctx context.Context, q *catalogue.Query, old *plan.
 	return names
 }
 
-// checkChanges returns an error unless q keeps its state with the changes, on each node that may have to continue it.
-func (s *Service) checkChanges(ctx context.Context, q *catalogue.Query, changes statecompat.Changes) error {
+// checkChanges returns an error unless q keeps its state with the changes.
+func checkChanges(q *catalogue.Query, changes statecompat.Changes) error {
 	if bad := changes.Obstacles(); bad != nil {
 		return fault.New(fault.Conflict, codeIncompatible,
 			"the state of the query is incompatible with the new spec because of %s (the edit %s): %s recomputes it",
-			strings.Join(bad, ", "), changes.Reason(), s.recomputation(ctx).For(q.Name)).With("differences", bad)
+			strings.Join(bad, ", "), changes.Reason(), howto.ReplaceWithSpec.For(q.Name)).With("differences", bad)
 	}
-	return s.requireEdits(ctx, q, changes.NeedingFeature())
-}
-
-// recomputation returns the call that computes a query again with a new spec.
-func (s *Service) recomputation(ctx context.Context) howto.Call {
-	if fault.CodeOf(s.require(ctx, feature.Edits)) == "not_ready" {
-		return howto.RebuildWithSpec
-	}
-	return howto.ReplaceWithSpec
-}
-
-// requireEdits returns an error if the edits of the given members need feature.Edits, and the cluster lacks it. The
-// error is that of the previous release, so that callers fall back to a rebuild during an upgrade.
-func (s *Service) requireEdits(ctx context.Context, q *catalogue.Query, members []string) error {
-	if members == nil {
-		return nil
-	}
-	err := s.require(ctx, feature.Edits)
-	if fault.CodeOf(err) != "not_ready" {
-		return err
-	}
-	return fault.New(fault.Conflict, codeIncompatible,
-		"the query cannot keep its state yet with this change of %s (%v): %s recomputes it",
-		strings.Join(members, ", "), err, howto.RebuildWithSpec.For(q.Name)).With("differences", members)
+	return nil
 }
 
 const codeIncompatible = "state_incompatible"

@@ -1,13 +1,13 @@
 package change
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/internal/usertext"
 	"leat/queries/output"
 	"leat/queries/plan"
@@ -117,16 +117,13 @@ func (s *Service) withNamedSymbols(
 		return next, nil
 	}
 	changes := compare(extended)
-	if err = s.checkChanges(ctx, q, changes); err == nil {
+	if err = checkChanges(q, changes); err == nil {
 		e.LaterFormats = newest
 		return extended, nil
 	}
-	if fault.KindOf(err) != fault.Conflict {
-		return nil, err
-	}
-	why := cmp.Or(changes.Reason(), "needs a cluster in which all nodes are upgraded")
 	text := fmt.Sprintf("the query still reads %s as the default of the enum, because reading the newest schema %s: %s "+
-		"computes it again with that schema", spec.QuotedList(symbols), why, s.recomputation(ctx).For(q.Name))
+		"computes it again with that schema", spec.QuotedList(symbols), changes.Reason(),
+		howto.ReplaceWithSpec.For(q.Name))
 	named := old.Strings()
 	if slices.ContainsFunc(symbols, func(symbol string) bool { return !slices.Contains(named, symbol) }) {
 		e.changes = changes

@@ -10,7 +10,6 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/internal/fault"
-	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/internal/loss"
 	"leat/log/bus"
@@ -22,14 +21,6 @@ import (
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
 )
-
-// checkReplace makes the checks of ByReplace that do not depend on the query.
-func (r *request) checkReplace(ctx context.Context) error {
-	if node := requestedNode(ctx); node != "" {
-		return errNotMoved(r.name, node)
-	}
-	return r.require(ctx, feature.Edits)
-}
 
 // lookupsRepeated is a warning and not a loss, because the present values are often the wanted ones.
 const lookupsRepeated = "the new spec looks up the present values for all earlier records, so its rows may differ " +
@@ -404,9 +395,6 @@ func (c *cascade) addHandoverIfNeeded(q *catalogue.Query, v *catalogue.Version, 
 	built := q.WithVersion(*v, catalogue.Building)
 	if c.change.Erase != nil || !c.losses.Repeats(q, built) || c.isSwitching(q) {
 		return nil
-	}
-	if has, err := c.compiler.clusterHas(c.ctx, feature.Edits); !has {
-		return err
 	}
 	if err := storedRefusal(q, built, next); err != nil && !loss.Allowed(c.ctx) && c.isAuthorized(q) {
 		return err

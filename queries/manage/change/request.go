@@ -140,8 +140,8 @@ func (r *request) run(ctx context.Context) error {
 	case ByRebuild:
 		prepare = r.prepareRebuild
 	case ByReplace:
-		if err := r.checkReplace(ctx); err != nil {
-			return err
+		if node := requestedNode(ctx); node != "" {
+			return errNotMoved(r.name, node)
 		}
 		prepare = r.prepareReplace
 	}

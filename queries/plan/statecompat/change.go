@@ -14,8 +14,6 @@ type Change struct {
 
 	// Member points to the member of the query or stage that contains At.
 	Member string `json:"-"`
-	// NeedsFeature means that a node without feature.Edits could not continue the query after the change.
-	NeedsFeature bool `json:"-"`
 	// Reshapes means that the same state may give rows with other fields or values.
 	Reshapes bool `json:"-"`
 
@@ -51,8 +49,7 @@ func (c Change) and(other Change) Change {
 	case other.Effect != fromNowOn && (other.Effect != keepsValues || c.Effect == fromNowOn):
 		c.Effect = other.Effect
 	}
-	c.NeedsFeature, c.Reshapes = c.NeedsFeature || other.NeedsFeature, c.Reshapes || other.Reshapes
-	c.rewrites = c.rewrites || other.rewrites
+	c.Reshapes, c.rewrites = c.Reshapes || other.Reshapes, c.rewrites || other.rewrites
 	return c
 }
 
@@ -60,8 +57,13 @@ func (c Change) and(other Change) Change {
 type Changes []Change
 
 // Obstacles returns pointers to the members that keep the query from keeping its state, or nil if there are none.
-func (list Changes) Obstacles() []string {
-	return list.members(func(c Change) bool { return c.State == NeedsRebuild })
+func (list Changes) Obstacles() (pointers []string) {
+	for _, c := range list {
+		if c.State == NeedsRebuild && !slices.Contains(pointers, c.Member) {
+			pointers = append(pointers, c.Member)
+		}
+	}
+	return pointers
 }
 
 // Reason returns the Effect of the first change that needs a rebuild, or "".
@@ -70,11 +72,6 @@ func (list Changes) Reason() string {
 		return list[at].Effect
 	}
 	return ""
-}
-
-// NeedingFeature returns pointers to the members that have a change with NeedsFeature.
-func (list Changes) NeedingFeature() []string {
-	return list.members(func(c Change) bool { return c.NeedsFeature })
 }
 
 // Reshapes reports whether any of the changes does.
@@ -110,13 +107,4 @@ func (list Changes) NewResultSink() *NewSink {
 		}
 	}
 	return nil
-}
-
-func (list Changes) members(has func(Change) bool) (pointers []string) {
-	for _, c := range list {
-		if has(c) && !slices.Contains(pointers, c.Member) {
-			pointers = append(pointers, c.Member)
-		}
-	}
-	return pointers
 }

@@ -18,6 +18,7 @@ import (
 // Effects that several changes have.
 const (
 	fromNowOn     = "applies from now on"
+	extendsJoin   = "applies from now on; a new field is null in the rows that wait in the join"
 	keepsValues   = "keeps the values so far"
 	changesStored = "changes the rows that the query stores"
 	changesRanks  = "changes how the stored rows are ranked"
@@ -56,7 +57,6 @@ func Compare(old, next *Plan, hasPendingRows bool) (changes Changes) {
 	default:
 		for i := range changes {
 			changes[i].dropsAggregates = next.dropsAggregates(old)
-			changes[i].NeedsFeature = changes[i].NeedsFeature || next.HasPlaces && !old.HasPlaces
 		}
 		changes.noteNewPlaces(old, next)
 		changes = append(changes, ofSourceSchemas(old, next)...)
@@ -138,9 +138,7 @@ func (s stageEdit) ofField(e spec.Edit) Change {
 		c.harmless = true
 		return c
 	case spec.DelayEdit:
-		c := kept("applies from now on; the watermark does not go back")
-		c.NeedsFeature = true
-		return c
+		return kept("applies from now on; the watermark does not go back")
 	case spec.SourceFilterEdit:
 		return s.ofSourceFilter()
 	}
@@ -217,7 +215,7 @@ func (s stageEdit) ofStreamStep() Change {
 	case s.next.Obstacle != "":
 		return needsRebuild(s.next.Obstacle)
 	case s.after.ExtendsJoin:
-		c.Effect, c.NeedsFeature = "applies from now on; a new field is null in the rows that wait in the join", true
+		c.Effect = extendsJoin
 	default:
 		return needsRebuild(changesStored)
 	}
@@ -249,7 +247,7 @@ func (s stageEdit) ofHaving() Change {
 	}
 	c := s.ofStream()
 	if c.State == Kept && s.before.Having != s.after.Having {
-		c.Effect, c.NeedsFeature, c.rewrites = "withdraws the groups that fail, and writes those that pass", true, true
+		c.Effect, c.rewrites = "withdraws the groups that fail, and writes those that pass", true
 	}
 	return c
 }

@@ -57,7 +57,7 @@ func (s stageEdit) withInputsOfPattern(c Change) Change {
 	if !relation.Has[relation.Pattern](s.after.Rows) { // it is in an implicit stage, which Compare checks at the end
 		return c
 	}
-	if inputs := s.ofStreamStep(); inputs.State != Kept || inputs.NeedsFeature {
+	if inputs := s.ofStreamStep(); inputs.State != Kept || inputs.Effect == extendsJoin {
 		return s.withoutNewInputs(inputs)
 	}
 	return s.withoutNewInputs(c)

@@ -248,7 +248,7 @@ func (s stageEdit) ofGroups(e spec.Edit) Change {
 	if c.State != Kept {
 		return c
 	}
-	c.NeedsFeature, c.Effect = true, keepsValues
+	c.Effect = keepsValues
 	if e.Member == "aggregate" && !slices.ContainsFunc(next.Calls, func(c Call) bool { return mayConcern(e, c.Name) }) {
 		c.Effect = "removes the field"
 	}
@@ -282,7 +282,7 @@ func (list Changes) noteNewPlaces(old, next *Plan) {
 	}
 	for i := range list {
 		if c := &list[i]; c.exactness == inexact && c.Effect == fromNowOn {
-			c.NeedsFeature, c.Reshapes = true, true
+			c.Reshapes = true
 			c.Effect += "; the aggregates that it affects are null for the groups that already have rows in their window"
 		}
 	}

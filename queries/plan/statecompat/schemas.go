@@ -24,7 +24,7 @@ func ofSourceSchemas(old, next *Plan) (changes Changes) {
 		} else if isAvro && next.ChangesKeySymbols {
 			c = needsRebuild("changes the symbols of an enum whose values the state has")
 		}
-		c.NeedsFeature, c.Reshapes = isAvro || next.Query.Statement == nil, isAvro
+		c.Reshapes = isAvro
 		c.At = "/sql"
 		if next.Query.Statement == nil {
 			c.At = next.Query.Topics()[i].At.Pointer()

@@ -41,7 +41,7 @@ func (s stageEdit) ofSink(of output.Log) Change {
 	n := &NewSink{Log: of, Continues: old != nil, SameTarget: old != nil && next != nil && old.String() == next.String()}
 	n.SameKey = n.SameTarget && sameKey(s.old, s.next, of)
 	c := kept("writes the further rows to the new sink")
-	c.NeedsFeature, c.newSink = true, n
+	c.newSink = n
 	c.choosesSchema = old != nil && old.HasSchema() || next != nil && next.HasSchema()
 	if next == nil {
 		c.Effect = "stops the sink when it has written the rows so far"
@@ -107,7 +107,7 @@ func ofSinkSchema(old, next *Plan, changes Changes) Changes {
 		c = needsRebuild("changes the schema of the sink's keys")
 	case to.Format.Name != "":
 		c = kept("writes the new rows with a schema that fits them")
-		c.NeedsFeature, c.choosesSchema = true, true
+		c.choosesSchema = true
 	case gainsField && to.Columns:
 		c = kept("adds the new columns to a table that the sink has created, and waits for them in any other table")
 	case gainsField && to.InFiles:

@@ -22,10 +22,8 @@ type Plan struct {
 	Sources     []*sourcebind.Source // the input topics of all stages
 	Stages      []*Stage             // the plan's stages, each after the stages that it reads
 	Aggregates  []*expr.Aggregate    // the aggregates of all groupings and window functions
-	// HasPlaces means that edits have changed what the state holds. Obstacle is the Change.Effect that says why the
-	// present edit cannot do that, or "".
-	HasPlaces bool
-	Obstacle  string
+	// Obstacle is the Change.Effect that says why the present edit cannot change what the state holds, or "".
+	Obstacle string
 	// ChangesKeySymbols means that the present edit reads an enum with other symbols than the stored keys have.
 	ChangesKeySymbols bool
 	// Rekeyed means that other fields tell the results apart than before the present edit.

@@ -16,7 +16,8 @@ type DeferredState struct {
 	Advanced   *int64                  `json:"advanced,omitempty"`
 	// Incomplete means that some of the records since then have been deleted, and Sources has been moved past them.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// KeepsLate means that the temporal joins have kept the late rows of their tables since then.
+	// KeepsLate means that the temporal joins have kept the late rows of their tables since then. Releases up to
+	// 0.7 dropped them.
 	KeepsLate bool `json:"keeps_late,omitempty"`
 	// Checksum is the CRC-32C of the values of all results since then.
 	Checksum uint32 `json:"checksum"`

@@ -1,7 +1,7 @@
 // Package summaries keeps what statements have learned about records in the object store, so that later ones need not
 // download them again. Package tiered describes the documents. Any of them may be missing.
 //
-// Only partitions with objects get summaries, so the cluster has feature.Tiering.
+// Only partitions with objects get summaries.
 package summaries
 
 import (
