@@ -17,6 +17,9 @@ var WebhookVariables = Feature{Since: V09, Name: "options url_env and headers_en
 // the refusal of a replacement, and the option live_from.
 var Changes = Feature{Since: V09, Name: "live_from or differences between versions"}
 
+// Revisions are the steps that bring a query of an earlier release up to date.
+var Revisions = Feature{Since: V09, Name: "revisions of queries"}
+
 // Has reports whether a cluster of version v may use f.
 func (v Version) Has(f Feature) bool { return v >= f.Since }
 

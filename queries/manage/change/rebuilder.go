@@ -37,6 +37,8 @@ type rebuilder struct {
 	runsNoJobs  bool // see Service
 	losses      sweep.Losses
 	lossChecks  map[string]*lossCheck // by the ID of the new version
+	// upgrade is Service.upgrade.
+	upgrade func(context.Context, *catalogue.Query) (pending bool, err error)
 }
 
 // rebuildPollInterval is the interval between two checks whether a rebuild has caught up.
@@ -107,6 +109,9 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 		}
 	}
 	if started, err := rb.followWriters(ctx, q); started || err != nil {
+		return false, err
+	}
+	if pending, err := rb.upgrade(ctx, q); pending || err != nil {
 		return false, err
 	}
 	if changed, err := rb.followTables(ctx, q); changed || err != nil {
@@ -241,10 +246,10 @@ func (rb *rebuilder) startRebuild(ctx context.Context, q *catalogue.Query) error
 		}
 		v := newest(now)
 		next := successor(v, ids.Next())
-		if err := rb.compiler.refreshDependencies(ctx, v, next); err != nil {
+		if next.Handover, err = rb.handoverOfReader(ctx, now); err != nil {
 			return true, err
 		}
-		if next.Handover, err = rb.handoverOfReader(ctx, now); err != nil {
+		if err := rb.compiler.refreshDependencies(ctx, v, next); err != nil {
 			return true, err
 		}
 		e := now.Entry

@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -21,7 +22,6 @@ import (
 func successor(v *catalogue.Query, id string) *catalogue.Version {
 	return &catalogue.Version{
 		ID: id, Spec: v.Spec, Text: v.Text, Shard: v.Shard, SchemasOf: v.SchemasOf, LabelsSeen: v.LabelsSeen,
-		Stamp: v.Stamp,
 	}
 }
 
@@ -79,7 +79,13 @@ func (c *compiler) recompileWith(
 	if newVersion.Reads, err = currentWriters(ctx, c.catalogue, q); err != nil {
 		return nil, nil, err
 	}
-	names.Existing, names.Semantics, names.Others = true, newVersion.Semantics(), newVersion.Reads
+	// The new version keeps the pins, and takes the best choices. But it must emit the pairs of a join when the version
+	// did from which it takes over.
+	s := q.Semantics()
+	s.Choices = plan.Choices{OrderedJoins: s.Choices.OrderedJoins && newVersion.Handover != nil}
+	newVersion.Stamp = catalogue.NewStamp(s)
+	s.Rules = newVersion.Rules()
+	names.Existing, names.Semantics, names.Others = true, s, newVersion.Reads
 	if tableDefs != q.SQL { // a redefined view may read upstream queries that q did not read before
 		names.Others = pinnedResolver{newVersion.Reads, c.resolver(ctx)}
 	}
@@ -112,7 +118,25 @@ func (c *compiler) recompileWith(
 	}
 	newVersion.Zones, newVersion.Tables, newVersion.StatefulNodes = p.Zones(), p.SourceTables(), p.StatefulNodes()
 	newVersion.SQL, newVersion.Reads = p.SQLPins(), p.Reads()
+	planned, err := p.Semantics(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if s.KeySchemas != nil {
+		planned.KeySchemas, planned.KeySubjects = s.KeySchemas, s.KeySubjects
+	}
+	planned.Choices.OrderedJoins = planned.Choices.OrderedJoins || s.Choices.OrderedJoins
+	newVersion.Stamp = catalogue.NewStamp(planned)
 	return p, nil, nil
+}
+
+// replan is like refreshDependencies, but keeps the formats and the declarations of q. It returns the plan, or an error
+// if the spec does not compile.
+func (c *compiler) replan(ctx context.Context, q *catalogue.Query, newVersion *catalogue.Version) (*plan.Plan, error) {
+	names := c.names(ctx, q.Formats, q.SchemasOf).WithLaterPins(q.LaterFormats)
+	p, compileErr, err := c.recompileWith(ctx, names, q, q.SQL, newVersion)
+	newVersion.Formats, newVersion.LaterFormats = q.Formats, q.LaterFormats
+	return p, cmp.Or(err, compileErr)
 }
 
 // checkView returns an error if a SELECT from the named view would not compile.

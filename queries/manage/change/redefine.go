@@ -134,6 +134,9 @@ func (s *Service) Redefine(ctx context.Context, change Redefinition) (result Red
 			return result, err
 		}
 	}
+	if err := s.awaitUpgrade(ctx, change.Name); err != nil {
+		return result, err
+	}
 	if change.Spec != nil {
 		s.awaitHandovers(ctx, change.Name)
 	}

@@ -145,6 +145,9 @@ func (r *request) run(ctx context.Context) error {
 		}
 		prepare = r.prepareReplace
 	}
+	if err := r.awaitUpgrade(ctx, r.name); err != nil {
+		return err
+	}
 	attempt := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (done bool, err error) {
 		r.outcome = outcome{}
 		return prepare(ctx, t, ids, q)

@@ -338,6 +338,9 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 func (sr *Reader) addStoredWarnings(s *Status, q *catalogue.Query) {
 	s.Warnings = append(slices.Clip(s.Warnings), q.KeyWarnings()...)
 	s.Warnings = append(s.Warnings, authz.CreatorWarnings(q)...)
+	if text := q.UpgradeWarning(); text != "" {
+		s.Warnings = append(s.Warnings, text)
+	}
 	if q.Handover != nil {
 		s.Warnings = append(s.Warnings, q.Handover.Warnings...)
 	}

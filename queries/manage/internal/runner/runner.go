@@ -4,6 +4,7 @@ package runner
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -147,10 +148,10 @@ func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
 	for _, q := range list {
 		differences = append(differences, u.differenceTasks(q)...)
 		for _, v := range q.Jobs() {
-			if q.Paused && !v.RunsWhilePaused() {
-				saves = append(saves, u.saveTask(v))
-			} else {
+			if !q.Paused || v.RunsWhilePaused() {
 				tasks = append(tasks, u.task(v, hasReaders[v.Name], demands[v.Name]))
+			} else if !v.NeedsUpgrade() {
+				saves = append(saves, u.saveTask(v))
 			}
 		}
 	}
@@ -177,9 +178,12 @@ func (u *Runner) task(q *catalogue.Query, hasReaders bool, d demand) supervisor.
 			r.Go(func(context.Context) { u.publish(r) })
 			return r
 		},
-		Outdated: func(r *Run) bool { return r.hasMoved(q.Earlier) || r.isRenamed(q) || r.haltsInVain(q, d) },
-		Update:   func(r *Run) { u.update(r, q, hasReaders, d) },
-		Stopped:  u.guard.unregister,
+		Outdated: func(r *Run) bool {
+			return r.hasMoved(q.Earlier) || r.isRenamed(q) || r.haltsInVain(q, d) ||
+				r.query.AwaitsUpgrade() != q.AwaitsUpgrade()
+		},
+		Update:  func(r *Run) { u.update(r, q, hasReaders, d) },
+		Stopped: u.guard.unregister,
 	}
 }
 
@@ -251,7 +255,7 @@ func (u *Runner) supervise(r *Run) {
 			return backoff
 		},
 	})
-	if err != nil && r.Context().Err() == nil {
+	if err != nil && r.Context().Err() == nil && !r.query.NeedsUpgrade() {
 		// Save before reporting the failure, so that a query that shows as failed has saved its state.
 		u.saveAfterFailure(r.Context(), r.query, attempt)
 	}
@@ -284,8 +288,8 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 		return err // a completed query needs no job, and its input may have been deleted
 	}
 	r.generationBeforeClaim.Store(saved.Generation)
-	if r.needsNoJobToHalt(&saved) {
-		return engine.ErrHalted
+	if r.query.NeedsUpgrade() || r.needsNoJobToHalt(&saved) {
+		return cmp.Or(r.query.StopError(), engine.ErrHalted)
 	}
 	failed, err := storedfailure.Load(u.docs, r.query, saved.Generation)
 	if err != nil {
