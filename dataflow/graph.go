@@ -338,7 +338,7 @@ func (g *Graph) Snapshot(w *StateWriter) error {
 		if n.can.state == nil {
 			continue
 		}
-		w.node = byte(n.number)
+		w.node = n.number
 		w.Snapshot(n.can.state)
 	}
 	return w.err
@@ -387,13 +387,16 @@ func (g *Graph) NumberState(numbers []int) error {
 	return nil
 }
 
-// NumberConsecutively numbers the nodes with state from 0, in their order. Call it before Store, Snapshot and Restore.
+// NumberConsecutively numbers the nodes with state from 0, in their order, but skips the reserved numbers from
+// NarrowNumbers to 255. Call it before Store, Snapshot and Restore.
 func (g *Graph) NumberConsecutively() {
 	number := 0
 	for _, n := range g.nodes {
 		if n.isNumbered() {
 			n.number = number
-			number++
+			if number++; number == NarrowNumbers {
+				number = 256
+			}
 		}
 	}
 }

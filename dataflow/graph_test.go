@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"leat/dataflow/keyed"
 	"leat/log"
 )
 
@@ -266,6 +267,47 @@ func TestStateGoesToItsOperator(t *testing.T) {
 	for _, bad := range [][2]string{{"", ""}, {"\x01", "\x01"}, {"\x00\x00", "\x01"}, {"\x09\x00", "\x01"}, {"\x01\x00", ""}, {"\x01\x00", "\x02"}} {
 		if err := other.Restore([]byte(bad[0]), []byte(bad[1])); err == nil {
 			t.Errorf("the record %q was taken", bad)
+		}
+	}
+}
+
+func TestStateOfTheMostOperators(t *testing.T) {
+	t.Parallel()
+	chain := func() (g *Graph, ops []*stub) {
+		g = NewGraph(Input{Partitions: 1})
+		for i := range MaxStateful {
+			ops = append(ops, &stub{seen: i % 251})
+			g.Add("stub", "", ops[i], i)
+		}
+		g.NumberConsecutively()
+		return g, ops
+	}
+	g, ops := chain()
+	ids := map[keyed.ID]bool{}
+	for _, number := range g.StateNumbers() {
+		ids[keyed.MapID(number, 0)], ids[keyed.MapID(number, 31)] = true, true
+		if id := keyed.MapID(number, 31); id.Space >= 0x80 || number >= NarrowNumbers && number < 256 {
+			t.Errorf("number %d has the ID %v", number, id)
+		}
+	}
+	if len(ids) != 2*MaxStateful {
+		t.Errorf("%d spaces have different IDs", len(ids))
+	}
+	w := StateWriter{ChunkBytes: 1 << 20}
+	if err := g.Snapshot(&w); err != nil {
+		t.Fatal(err)
+	}
+	other, restored := chain()
+	cursor := w.Chunks[0].Records(0, 0)
+	for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
+		if err := other.Restore(r.Key, r.Value); err != nil || r.Key[0] > wideNode {
+			t.Fatalf("the record %q: %v", r.Key, err)
+		}
+	}
+	for i, op := range restored {
+		got := op.restore
+		if len(got) != 3 || got[0].Group != 7 || string(got[0].Key) != "seen" || int(got[0].Value[0]) != ops[i].seen {
+			t.Errorf("operator %d got %v", i, got)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // locks the spaces itself.
 type Keyed interface {
 	// Spaces returns the same spaces at each call. Their order is part of the stored format. An operator that returns
-	// none does not count as Keyed.
+	// none does not count as Keyed, and none may return more than 32.
 	Spaces() []*keyed.Space
 	// Restore applies an entry of the state log, where releases up to 0.3 have kept all state. Entries come in the order
 	// in which they were written. The operator puts what they mean in its spaces, at the latest in Open.
@@ -61,7 +61,7 @@ func (g *Graph) Store() *keyed.Store {
 		if g.store == nil {
 			g.store = &keyed.Store{}
 		}
-		g.store.Add(byte(n.number), n.can.spaces...)
+		g.store.Add(n.number, n.can.spaces...)
 	}
 	return g.store
 }

@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"encoding/binary"
 	"errors"
 	"math"
 
@@ -21,11 +22,21 @@ import (
 // node is the operator's number in the graph. group is the key group, by which state can be divided: codecs.KeyHash of
 // the group key modulo 256, 0 for an entry that belongs to no key. live is 1 for a value, 0 for a deletion, which has
 // no value.
+//
+// A number of 256 or more is written as the byte wideNode and a big-endian u16.
 
 const (
 	stateDeleted = 0
 	stateLive    = 1
+	wideNode     = 251
 )
+
+// NarrowNumbers is how many operators NumberConsecutively numbers within one byte. The other values of that byte are
+// reserved for wideNode, for FixNumber, and for the records that mark epochs.
+const NarrowNumbers = 250
+
+// MaxStateful is the most operators with state that a graph may have. Their numbers have to fit in a keyed.ID.
+const MaxStateful = 1000
 
 // KeyGroups is the number of key groups. It can never change, because entries in the state log
 // have their group in one byte.
@@ -52,7 +63,7 @@ type StateWriter struct {
 	// Memory is an optional buffer that the first chunk reuses.
 	Memory []byte
 
-	node       byte
+	node       int
 	key, value []byte
 	parts      [][]byte // buffers, see Parts
 	bytes      int64
@@ -112,7 +123,7 @@ func (g *Graph) Rewrite(w *StateWriter, bytes int64) (done bool, err error) {
 		if n.can.state == nil {
 			continue
 		}
-		w.node = byte(n.number)
+		w.node = n.number
 		if !n.can.state.Rewrite(w) {
 			return false, w.err
 		}
@@ -129,7 +140,7 @@ func (w *StateWriter) PutPieces(group byte, key, head, rest []byte) {
 	if w.muted {
 		return
 	}
-	w.key = append(append(w.key[:0], w.node, group), key...)
+	w.setKey(group, key)
 	w.value = append(append(w.value[:0], stateLive), head...)
 	w.add(rest)
 }
@@ -139,9 +150,17 @@ func (w *StateWriter) Delete(group byte, key []byte) {
 	if w.muted {
 		return
 	}
-	w.key = append(append(w.key[:0], w.node, group), key...)
+	w.setKey(group, key)
 	w.value = append(w.value[:0], stateDeleted)
 	w.add(nil)
+}
+
+func (w *StateWriter) setKey(group byte, key []byte) {
+	if w.node <= math.MaxUint8 {
+		w.key = append(append(w.key[:0], byte(w.node), group), key...)
+		return
+	}
+	w.key = append(append(w.key[:0], wideNode, byte(w.node>>8), byte(w.node), group), key...)
 }
 
 // add writes the entry w.key, whose value is w.value and rest.
@@ -181,6 +200,9 @@ func decodeState(key, value []byte) (e StateEntry, node int, err error) {
 	if len(key) < 2 || len(value) < 1 || value[0] > stateLive {
 		return StateEntry{}, 0, errors.New("damaged record in the state log")
 	}
-	return StateEntry{Group: key[1], Key: key[2:], Value: value[1:], Deleted: value[0] == stateDeleted},
-		int(key[0]), nil
+	node, key = int(key[0]), key[1:]
+	if node == wideNode && len(key) > 2 {
+		node, key = int(binary.BigEndian.Uint16(key)), key[2:]
+	}
+	return StateEntry{Group: key[0], Key: key[1:], Value: value[1:], Deleted: value[0] == stateDeleted}, node, nil
 }

@@ -12,18 +12,28 @@ import (
 //	| u8    | u8   | u8    |      |
 //	+-------+------+-------+------+
 //
-// group is the key group: codecs.KeyHash of the entry's key modulo 256, or see Space.GroupByFirstByte. node is the
-// number of the operator in the graph. space is the number of the space in the operator, plus 128 for a Multimap
-// without FilterByMember. The name is the key of a Map. For a Multimap it is the length of the key as a uvarint, the
-// key, and the member.
+// group is the key group: codecs.KeyHash of the entry's key modulo 256, or see Space.GroupByFirstByte. node is the low
+// byte of the operator's number in the graph. space has the number of the space in the operator in bits 0 to 4, and the
+// two high bits of the operator's number in bits 5 and 6. Bit 7 is set for a Multimap without FilterByMember. The name
+// is the key of a Map. For a Multimap it is the length of the key as a uvarint, the key, and the member.
 
 const (
 	headBytes   = 3
+	spaceBits   = 5
 	multimapBit = 0x80
 )
 
 // ID identifies a space among those of a query.
 type ID struct{ Node, Space byte }
+
+// MapID returns the ID of a Map, given the number of its operator, which is below 1,024, and its index there.
+func MapID(node, space int) ID { return ID{byte(node), byte(node>>8<<spaceBits | space)} }
+
+// numbers reverses MapID for any kind of space.
+func (id ID) numbers() (node, space int) {
+	bits := int(id.Space &^ multimapBit)
+	return bits>>spaceBits<<8 | int(id.Node), bits & (1<<spaceBits - 1)
+}
 
 // Disk is a local copy of the entries of a store, sorted by the bytes of their keys. It is safe for concurrent use.
 type Disk interface {

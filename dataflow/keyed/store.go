@@ -15,9 +15,12 @@ type Store struct {
 }
 
 // Add adds the spaces of an operator. Their order is part of the stored format.
-func (st *Store) Add(node byte, spaces ...*Space) {
+func (st *Store) Add(node int, spaces ...*Space) {
+	if len(spaces) > 1<<spaceBits {
+		panic("keyed: an operator has more spaces than an ID can number")
+	}
 	for i, s := range spaces {
-		s.id = ID{node, byte(i)}
+		s.id = MapID(node, i)
 		if s.multi && !s.byMember {
 			s.id.Space |= multimapBit
 		}
@@ -116,7 +119,8 @@ func (st *Store) Restore(key, value []byte, gone bool) error {
 		s.Part(RangeOf(uint64(key[0]), len(s.parts))).restore(name, value, gone)
 		return nil
 	}
-	return fmt.Errorf("an entry belongs to space %d of node %d, which does not exist", id.Space&^multimapBit, id.Node)
+	node, space := id.numbers()
+	return fmt.Errorf("an entry belongs to space %d of node %d, which does not exist", space, node)
 }
 
 // eachPart iterates over the parts of all spaces.

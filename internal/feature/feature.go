@@ -20,6 +20,9 @@ var Changes = Feature{Since: V09, Name: "live_from or differences between versio
 // Revisions are the steps that bring a query of an earlier release up to date.
 var Revisions = Feature{Since: V09, Name: "revisions of queries"}
 
+// WideNumbers are the state numbers that do not fit in a byte, see dataflow.NarrowNumbers.
+var WideNumbers = Feature{Since: V09, Name: "queries with more than 250 steps with state"}
+
 // Has reports whether a cluster of version v may use f.
 func (v Version) Has(f Feature) bool { return v >= f.Since }
 

@@ -90,7 +90,7 @@ func (h *handover) firingKeys(
 		return nil, err
 	}
 	keys, reader := map[string]struct{}{}, keyedlog.Reader{Topics: h.flow.topics, ID: id}
-	space := keyed.ID{Node: byte(number), Space: pattern.StatesSpace}
+	space := keyed.MapID(number, pattern.StatesSpace)
 	err = reader.ReplayMap(ctx, saved.Keyed.From, p.Next, space, func(key, value []byte) {
 		if pattern.IsFiring(value) {
 			keys[string(key)] = struct{}{}

@@ -148,16 +148,13 @@ func (p *Plan) StateNumbers() (numbers []int, _ error) {
 	return numbers, err
 }
 
-// maxStateful is the maximum number of stateful operators. The state log identifies each by a single byte.
-const maxStateful = 250
-
 // checkSize returns a problem if the query has too many stateful operators.
 func (p *Plan) checkSize() spec.Problems {
 	if !p.HasStages() {
 		return nil
 	}
 	nodes, _ := p.statefulNodes() // a plan that cannot be built fails when it runs
-	if len(nodes) <= maxStateful {
+	if len(nodes) <= dataflow.MaxStateful {
 		return nil
 	}
 	q := p.query
@@ -167,7 +164,7 @@ func (p *Plan) checkSize() spec.Problems {
 		remedy = "move a part of the statement to a separate materialized view, and select from it"
 	}
 	r.Invalid(cmp.Or(q.At.Member("with"), q.At), "the query has %d tables, joins and other steps with state, more than "+
-		"%d: %s", len(nodes), maxStateful, remedy)
+		"%d: %s", len(nodes), dataflow.MaxStateful, remedy)
 	return r.Problems()
 }
 

@@ -292,8 +292,8 @@ func (o *resultStep) makeKeysPrintable(p *Plan, members []operators.Member) []op
 	return members
 }
 
-// consolidatorNumber is the state number of the consolidation operator. It is fixed, and higher than those of all other
-// operators, because queries stored by release 0.3 were numbered without this operator.
+// consolidatorNumber is the state number of the consolidation operator. It is fixed, and no other operator gets it,
+// because the state stored by release 0.3 was numbered without this operator.
 const consolidatorNumber = 253
 
 // buildConsolidator adds the operator that keeps transient rows out of the results, if the query can have any.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/usertext"
@@ -167,6 +168,11 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 	v = catalogue.Version{
 		Spec: text, Zones: p.Zones(), SchemasOf: authz.SchemasOf(ctx), Reads: p.Reads(), Tables: p.SourceTables(),
 		StatefulNodes: p.StatefulNodes(), SQL: p.SQLPins(),
+	}
+	if len(v.StatefulNodes) > dataflow.NarrowNumbers {
+		if err := c.require(ctx, feature.WideNumbers); err != nil {
+			return v, err
+		}
 	}
 	if v.Stamp, err = catalogue.StampOf(ctx, p); err != nil {
 		return v, err

@@ -36,7 +36,7 @@ const Reserved = "withdrawn"
 // The limits of a plan. The key of a stage may double with each join of a stage with itself, and so may the number of
 // ways by which a record reaches it.
 const (
-	maxStages     = 500
+	maxStages     = 1000
 	maxKeyColumns = 256
 	maxPaths      = 1024
 )
