@@ -20,10 +20,10 @@ func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, 
 // compileDraft is like CompileDraft, but does not try another value of legacy.Rules.PlainProtobuf.
 func (n Names) compileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.Warnings, spec.Problems) {
 	n.SQLTables = n.withVerifiedKey(ctx, draft)
-	q, problems := n.parse(draft, lower.BindTo(n.SQLTables))
+	q, problems := n.parse(draft, lower.BindTo(n.SQLTables, n.Choices.UnrankedComparisons))
 	p, warnings, problems := n.compileParsed(ctx, q, problems)
-	if fallback, ok := n.fallbackFor(q); ok && p == nil {
-		return n.compileFallback(ctx, draft, fallback)
+	if p == nil && n.mayRegroup(q) {
+		return n.compileRegrouped(ctx, draft, problems)
 	}
 	if p != nil || q == nil || n.FixedKeys || n.FalseKeys || q.NeedsExactKeys || q.KeyWarnings() == nil {
 		return p, warnings, problems
@@ -125,11 +125,7 @@ func (n Names) Parse(text []byte) (*Query, spec.Problems) { return n.ParseDraft(
 
 // ParseDraft is like Parse, for a query that may have no text.
 func (n Names) ParseDraft(draft spec.Draft) (*Query, spec.Problems) {
-	q, problems := n.parse(draft, lower.BindTo(n.SQLTables))
-	if fallback, ok := n.fallbackFor(q); ok && len(problems) > 0 {
-		return fallback.ParseDraft(draft)
-	}
-	return q, problems
+	return n.parse(draft, lower.BindTo(n.SQLTables, n.Choices.UnrankedComparisons))
 }
 
 func (n Names) parse(draft spec.Draft, bind lower.Binder) (*Query, spec.Problems) {

@@ -17,36 +17,40 @@ import (
 	"leat/internal/testenv"
 	"leat/queries/legacy"
 	"leat/queries/spec/sqltable"
-	"leat/queries/sql"
 )
 
-// TestPinnedStatements fails if a version of the planner gives a statement another plan than it once did. The state of
-// a stored view would not fit that plan, so the change has to become a rule of a new version.
+// TestPinnedStatements fails if the planner gives a statement another plan than it did with the same Revision. The
+// state of a stored view may not fit that plan, so the change has to raise Revision.
 //
-// testdata/sql has 1,000 statements from the generator of tests/sql, further ones in written.sql, and for each version
-// a file with the checksums of their plans. To see what has changed, run the test with -v at both commits and compare
-// the output. LEAT_UPDATE=1 adds the checksums of new statements and new versions, and never replaces one.
+// testdata/sql has 1,000 statements from the generator of tests/sql, further ones in written.sql, and a file with the
+// checksums of their plans for each value of Choices.UnrankedComparisons. To see what has changed, run the test with -v
+// at both commits and compare the output. LEAT_UPDATE=1 adds the checksums of new statements, and replaces the others
+// only if Revision has been raised.
 func TestPinnedStatements(t *testing.T) {
 	t.Parallel()
 	tables, statements := readPinnedTables(t), readPinnedStatements(t)
-	for version := 1; version <= sql.PlannerVersion; version++ {
-		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
+	header := fmt.Sprintf("revision-%d\n", Revision)
+	for name, unranked := range map[string]bool{"ranked": false, "unranked": true} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			path := fmt.Sprintf("testdata/sql/version%d.txt", version)
+			path := "testdata/sql/" + name + ".txt"
 			text, err := os.ReadFile(path)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				t.Fatal(err)
 			}
-			sums := strings.Fields(string(text))
+			var sums []string
+			if rest, ok := strings.CutPrefix(string(text), header); ok {
+				sums = strings.Fields(rest)
+			}
 			update := os.Getenv("LEAT_UPDATE") != "" && len(sums) < len(statements)
 			if len(sums) != len(statements) && !update {
-				t.Fatalf("%s has %d checksums for %d statements: LEAT_UPDATE=1 adds some", path, len(sums), len(statements))
+				t.Fatalf("%s has %d of %d checksums for this revision: set LEAT_UPDATE=1", path, len(sums), len(statements))
 			}
 			for i, statement := range statements {
 				if !update && i%testenv.Stride(10) != 0 {
 					continue
 				}
-				description := describeStatement(t, tables.compile(t, version, statement))
+				description := describeStatement(t, tables.compile(t, unranked, statement))
 				if testing.Verbose() {
 					t.Logf("%s\n%s", statement, description)
 				}
@@ -55,11 +59,11 @@ func TestPinnedStatements(t *testing.T) {
 					sums = append(sums, sum)
 				}
 				if sum != sums[i] {
-					t.Fatalf("statement %d has another plan: %s\n%s", i+1, statement, description)
+					t.Fatalf("statement %d has another plan, so raise plan.Revision: %s\n%s", i+1, statement, description)
 				}
 			}
 			if update {
-				if err := os.WriteFile(path, []byte(strings.Join(sums, "\n")+"\n"), 0o644); err != nil {
+				if err := os.WriteFile(path, []byte(header+strings.Join(sums, "\n")+"\n"), 0o644); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -105,9 +109,9 @@ func readPinnedTables(t *testing.T) (tables pinnedTables) {
 
 // compile plans a statement, or a spec with one, as that of a stored query. The sizes of the tables follow from its
 // text, so that some joins are ordered by size and others by the rule for ties.
-func (tables pinnedTables) compile(t *testing.T, version int, statement string) *Plan {
+func (tables pinnedTables) compile(t *testing.T, unranked bool, statement string) *Plan {
 	t.Helper()
-	pins := &sqltable.Pins{Planning: sqltable.Planning{Planner: version}, Tables: map[string]*sqltable.Definition{}}
+	pins := &sqltable.Pins{Tables: map[string]*sqltable.Definition{}}
 	for name, d := range tables {
 		sizes := []int64{0, 10, 1000, 1000, 100_000}
 		d.Rows = sizes[crc32.ChecksumIEEE([]byte(name+statement))%uint32(len(sizes))]
@@ -117,7 +121,10 @@ func (tables pinnedTables) compile(t *testing.T, version int, statement string) 
 	if !strings.HasPrefix(statement, "{") {
 		body = fmt.Appendf(nil, `{"name":"q","sql":%s}`, codecs.AppendJSONString(nil, statement))
 	}
-	p, _, problems := Names{Topics: everyTopic{}, SQLTables: pins, Existing: true, Semantics: Semantics{Rules: legacy.Rules{OrderedJoins: true}}}.Compile(t.Context(), body)
+	names := Names{Topics: everyTopic{}, SQLTables: pins, Existing: true}
+	names.Semantics = Semantics{Rules: legacy.Rules{OrderedJoins: true}}
+	names.Choices.UnrankedComparisons = unranked
+	p, _, problems := names.Compile(t.Context(), body)
 	if p == nil {
 		t.Fatalf("%s\nis refused: %s", statement, problems)
 	}

@@ -42,6 +42,7 @@ type Semantics struct {
 func (p *Plan) Semantics(ctx context.Context) (s Semantics, err error) {
 	joinsStreams := func(s *stage) bool { return s.join != nil && !s.rows.OverTables() }
 	s.Choices = Choices{KeepsFilters: !p.PushesFilters(), OrderedJoins: !slices.ContainsFunc(p.stages, joinsStreams)}
+	s.Choices.UnrankedComparisons = p.last().names.Choices.UnrankedComparisons
 	s.PlainProtobuf, s.KeySchemas = p.Legacy.PlainProtobuf, p.keySchemas()
 	s.KeySubjects, err = p.keySubjects(ctx)
 	return s, err

@@ -12,7 +12,7 @@ import (
 	"leat/queries/spec/lower"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
-	"leat/queries/sql/rules"
+	"leat/queries/sql/sqltype"
 )
 
 // CompileSQL returns the plan of a statement that has been bound to the tables of a catalog. Errors are faults, or have
@@ -26,17 +26,7 @@ func (n Names) CompileSQL(ctx context.Context, tables *sqltable.Catalog, bound *
 		p.Notices = append(p.Notices, n.guidNotices(ctx, p)...)
 		return p, nil
 	}
-	if fallback := bound.Fallback(); fallback != nil {
-		return n.CompileSQL(ctx, tables, fallback)
-	}
 	return nil, sqltable.ErrorOf(problems.Fault())
-}
-
-// fallbackFor returns the Names with which to plan a refused statement again, see sqltable.Fallback. ok is false if
-// there is nothing else to try. q may be nil.
-func (n Names) fallbackFor(q *Query) (_ Names, ok bool) {
-	n.SQLTables = sqltable.Fallback(n.SQLTables)
-	return n, q != nil && q.SQL != nil && n.SQLTables != nil
 }
 
 // SQLPins returns the tables that "sql" names, or nil if the spec has no "sql". Passing them as Names.SQLTables
@@ -59,23 +49,39 @@ func (n Names) guidNotices(ctx context.Context, p *Plan) (notices []string) {
 // still keeps the rules of citext, and gets a final step that groups its rows by the sink's key. See
 // sql.Options.UniqueBy.
 
-// compileFallback compiles a statement that n refuses. fallback is the result of fallbackFor.
-func (n Names) compileFallback(
-	ctx context.Context, draft spec.Draft, fallback Names,
+// mayRegroup reports whether compileRegrouped applies to a query that n refuses. q may be nil.
+func (n Names) mayRegroup(q *Query) bool {
+	_, isStored := n.SQLTables.(*sqltable.Pins)
+	return !isStored && q != nil && q.Statement != nil && sqltable.PlanningOf(n.SQLTables).UniqueBy == nil &&
+		slices.ContainsFunc(q.Statement.Compared, (*sqltype.UserType).IsCitext)
+}
+
+// compileRegrouped compiles a statement with that final step. refusal has the problems of the statement without it.
+func (n Names) compileRegrouped(
+	ctx context.Context, draft spec.Draft, refusal spec.Problems,
 ) (*Plan, spec.Warnings, spec.Problems) {
-	p, warnings, problems := fallback.compileDraft(ctx, draft)
-	if p == nil || n.TextualSinkKeys || sqltable.PlanningOf(fallback.SQLTables).Planner != rules.Textual {
-		return p, warnings, problems
+	textual := n.compileAsText(ctx, draft)
+	if textual == nil {
+		return nil, nil, refusal
 	}
 	planning := sqltable.PlanningOf(n.SQLTables)
-	if planning.UniqueBy = p.uniqueSinkMembers(); planning.UniqueBy == nil {
-		return p, warnings, nil
+	if planning.UniqueBy = textual.uniqueSinkMembers(); planning.UniqueBy != nil {
+		n.SQLTables = planning.Over(n.SQLTables)
+		if p, warnings, _ := n.compileDraft(ctx, draft); p != nil {
+			return p, warnings, nil
+		}
 	}
-	n.SQLTables = planning.Over(n.SQLTables)
-	if regrouped, warnings, _ := n.compileDraft(ctx, draft); regrouped != nil {
-		return regrouped, warnings, nil
-	}
-	return p, warnings, nil
+	refusal[0].Message += "; the cause is a citext: group its table by lower() of the column first, or cast the " +
+		"column to text if its case should count"
+	return nil, nil, refusal
+}
+
+// compileAsText returns the plan that a statement would have if its enums and citext were plain text, or nil. Such a
+// plan gives other rows, so it serves only to find unique keys.
+func (n Names) compileAsText(ctx context.Context, draft spec.Draft) *Plan {
+	n.SQLTables = sqltable.AsText(n.SQLTables)
+	p, _, _ := n.compileDraft(ctx, draft)
+	return p
 }
 
 // withVerifiedKey returns n.SQLTables, but drops Planning.UniqueBy if those columns are no longer unique. Grouping by
@@ -86,14 +92,14 @@ func (n Names) withVerifiedKey(ctx context.Context, draft spec.Draft) sqltable.R
 	if _, isStored := tables.(*sqltable.Pins); isStored || planning.UniqueBy == nil {
 		return tables
 	}
-	n.SQLTables = sqltable.ForPlanner(tables, rules.Textual)
-	p, _, _ := n.compileDraft(ctx, draft)
+	p := n.compileAsText(ctx, draft)
 	isOther := func(c relation.Column) bool { return !slices.Contains(planning.UniqueBy, c.Name) }
 	if p != nil && (slices.Equal(p.uniqueSinkMembers(), planning.UniqueBy) ||
 		p.query.Rows.OverTables() && !slices.ContainsFunc(p.query.Rows.Key, isOther)) {
 		return tables
 	}
-	return sqltable.ForPlanner(tables, planning.Planner)
+	planning.UniqueBy = nil
+	return planning.Over(tables)
 }
 
 // uniqueSinkMembers returns the fields of the sink's key, ordered like the key of the rows. It returns nil if two rows

@@ -59,7 +59,7 @@ func (p *Plan) AsWriter() spec.Writer {
 	if bound := p.query.Statement; bound != nil { // SQL spells its values as the tables of database sources do
 		w.HasSQL, w.Evolves, w.OfTables, w.Zone = true, true, true, "UTC"
 		w.UserTypes = bound.UserTypes
-		for i, unit := range bound.NewestUnits() {
+		for i, unit := range bound.Units() {
 			addUnit(&w, bound.Columns[i].Member, unit.Name())
 		}
 	}

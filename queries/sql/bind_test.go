@@ -85,7 +85,7 @@ func planOf(text string) (string, error) {
 }
 
 // TestTranscripts checks files in which each paragraph has a statement, and then its plan or its error. A plan that
-// changes may not fit the state of stored queries, see PlannerVersion.
+// changes may not fit the state of stored queries, see plan.Revision.
 func TestTranscripts(t *testing.T) {
 	for _, path := range []string{"testdata/plans.txt", "testdata/refusals.txt"} {
 		text, err := os.ReadFile(path)

@@ -9,8 +9,8 @@
 //  3. Optimize: package logical pushes filters down, orders joins, and marks operations on event times.
 //  4. Stage: package staging cuts the result into stages of package relation, and compiles its expressions.
 //
-// A stored view is planned again at each start, and its state fits only the plan that it was created with. So it keeps
-// the version of the planner that created it; package rules lists the rules of each version.
+// A stored view is planned again at each start, and its state fits only the plan that it was created with. So a change
+// that gives a statement another continuous plan has to raise plan.Revision.
 //
 // The tables of pg_catalog and information_schema are constants. Package pgcatalog computes them after the optimizer
 // has determined which rows and columns the statement needs.

@@ -33,7 +33,7 @@ func (l *level) setGuard(g *guard) { l.clause.guard = g }
 // resolveGuard returns the guard of a subquery as a condition on l.rows, which it may extend. value is the expression
 // that is computed from the rows of the subquery. g may be nil.
 func (l *level) resolveGuard(g *guard, subquery *logical.Node, value *scalar.Expr) logical.Guard {
-	if g == nil || !l.Version.GuardsSubqueries() || !value.CanFail() && !subquery.CanFail() {
+	if g == nil || !value.CanFail() && !subquery.CanFail() {
 		return logical.Guard{}
 	}
 	var tests []*scalar.Expr

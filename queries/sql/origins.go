@@ -67,7 +67,7 @@ func (q *Query) bindAgain(labels bool) (s astext.Statement, err error) {
 	b := (&Query{statement: q.statement, options: q.options}).newBinder()
 	b.labels = labels
 	r := b.query(q.statement, nil)
-	s.Rows, s.Outputs, s.Fallback = r.rows, valuesOf(r.fields), b.Version.IsFallback()
+	s.Rows, s.Outputs = r.rows, valuesOf(r.fields)
 	if b.Once {
 		s.Order = r.order
 	}

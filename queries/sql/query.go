@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -13,15 +12,11 @@ import (
 	"leat/queries/sql/internal/staging"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/pgcatalog"
-	"leat/queries/sql/rules"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
-
-// PlannerVersion is the newest version of the planner. Package rules says what each version does.
-const PlannerVersion = rules.Newest
 
 // Name is the name of a table as the parser has folded it. Schema is "" if it is absent or "public".
 type Name struct{ Schema, Table string }
@@ -44,7 +39,6 @@ type (
 // Options say how a SELECT is bound.
 type Options struct {
 	Catalog Catalog
-	Planner rules.Version      // that of a stored query; 0 for PlannerVersion, or else its fallbacks
 	System  *pgcatalog.Catalog // nil refuses pg_catalog and its functions
 	Params  []*scalar.Expr     // constants for $1, $2 and so on
 	// Once means that the statement is answered a single time, with Now as the value of now(). Otherwise it runs
@@ -72,6 +66,8 @@ type Options struct {
 	// SeparateParts keeps aggregates such as avg from sharing their sum or count with other aggregates. It is set once
 	// the aggregates of a query have been edited, because they may then have counted different rows.
 	SeparateParts bool
+	// UnrankedComparisons keeps a comparison with a single row an inner join, see logical.Planner.RankComparisons.
+	UnrankedComparisons bool
 
 	stored *viewText // in a binder, that of the view which is being bound
 }
@@ -110,7 +106,6 @@ type Query struct {
 	respelled map[int]string
 	staging   staging.Statement
 	userTypes map[string]*sqltype.UserType // by ID, see binder.columnType
-	fallback  rules.Version                // 0 if there is none
 	// statement and options are the arguments of Bind.
 	statement *ast.SelectStmt
 	options   Options
@@ -129,13 +124,13 @@ type Order struct {
 	Descending, NullsFirst bool
 }
 
-// Bind resolves the names in a SELECT, and plans it. The same statement, tables and version always give the same
+// Bind resolves the names in a SELECT, and plans it. The same statement, tables and options always give the same
 // plan. Errors are those of the catalog, or a *sqlstate.Error.
 func Bind(s *Select, o Options) (*Query, error) {
-	q, err := bindFrom(s, o, o.Planner == 0)
+	q, err := bind(s, o)
 	misfits := err != nil || o.Assign != nil && q.HasStar && len(q.Columns) > len(o.Assign)
 	if c, ok := o.Catalog.(extensibleCatalog); ok && misfits && c.OmitExtensions() {
-		plain, plainErr := bindFrom(s, o, o.Planner == 0)
+		plain, plainErr := bind(s, o)
 		if plainErr == nil || err == nil { // the tables of q are no longer in the catalog
 			return plain, plainErr
 		}
@@ -150,39 +145,20 @@ type extensibleCatalog interface {
 	OmitExtensions() bool
 }
 
-// bindFrom is like Bind. If fallsBack is set, it tries the earlier versions of the planner after that of the options.
-func bindFrom(s *Select, o Options, fallsBack bool) (*Query, error) {
-	q, err := bindVersion(s, o)
+// bind is like Bind, but keeps the columns of Protobuf extensions.
+func bind(s *Select, o Options) (*Query, error) {
+	q, err := bindAttempt(s, o)
 	for needsRebinding(err) {
-		q, err = bindVersion(s, o)
+		q, err = bindAttempt(s, o)
 	}
-	if fallsBack {
-		q.fallback = q.planner.Version.Fallback(q.userTypes != nil)
-	}
-	switch e := sqlstate.As(err); {
-	case err == nil:
-		return q, nil
-	case e == nil, q.fallback == 0, e.Code != sqlstate.StatementTooComplex && q.userTypes == nil:
+	if err != nil {
 		return nil, err
 	}
-	o.Planner = q.fallback
-	return bindFrom(s, o, true)
+	return q, nil
 }
 
-// Fallback binds the statement again with an earlier version of the planner, see rules.Version.Fallback. It returns nil
-// if the version is fixed, or if the earlier ones refuse the statement.
-func (q *Query) Fallback() *Query {
-	if q.fallback == 0 {
-		return nil
-	}
-	o := q.options
-	o.Planner = q.fallback
-	other, _ := bindFrom(&Select{node: q.statement, isSet: q.isSet}, o, true)
-	return other
-}
-
-// bindVersion is like Bind, but tries only one version of the planner. After an error, q is incomplete.
-func bindVersion(s *Select, o Options) (q *Query, err error) {
+// bindAttempt is one pass of bind. After an error, q is incomplete.
+func bindAttempt(s *Select, o Options) (q *Query, err error) {
 	defer logical.Recover(&err)
 	q = &Query{Limit: -1, listed: s.node.ValuesLists != nil, isSet: s.isSet, statement: s.node, options: o}
 	b := q.newBinder()
@@ -236,7 +212,7 @@ func bindVersion(s *Select, o Options) (q *Query, err error) {
 // chooseOperators applies the last passes to an optimized tree. They depend on how it is run.
 func chooseOperators(p *logical.Planner, root *logical.Node, t logical.Timing) (_ *logical.Node, warnings []string) {
 	root, warnings = p.UseEventTime(root, t)
-	if t.Continuous && p.Version.RanksComparisons() {
+	if t.Continuous && !p.UnrankedComparisons {
 		root = p.RankComparisons(root)
 	}
 	return root, warnings
@@ -244,7 +220,7 @@ func chooseOperators(p *logical.Planner, root *logical.Node, t logical.Timing) (
 
 func (q *Query) newBinder() *binder {
 	o := q.options
-	q.planner.Version = cmp.Or(o.Planner, PlannerVersion)
+	q.planner.UnrankedComparisons = o.UnrankedComparisons
 	b := &binder{Planner: &q.planner, Options: o, statement: q.statement, bound: q, views: map[*Table]*named{}, nowAt: -1}
 	if style := o.Settings.Style(); style != (sqltype.Style{}) {
 		b.Session = &scalar.Session{Style: style, Literals: o.Literals}

@@ -12,7 +12,7 @@ import (
 // same sqltype.UserType. It has the labels of all of them, because their tables may have been described at different
 // times.
 func (b *binder) columnType(c Column) sqltype.Type {
-	if c.User == nil || !b.Version.ComparesUserTypes() {
+	if c.User == nil {
 		return c.Type
 	}
 	if b.bound.userTypes == nil {

@@ -97,6 +97,23 @@ func TestSinkKeyKeepsTheRulesOfCitext(t *testing.T) {
 	}
 }
 
+// TestSinkKeyThatIsUniqueOnlyForText has a numeric without a scale, by whose notation the rows cannot be regrouped.
+func TestSinkKeyThatIsUniqueOnlyForText(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		id := store.Column{Name: "id", Type: store.Decimal, Declared: "numeric"}
+		s := newSourceScene(t, idKey, staffColumns[0], staffColumns[1], id)
+		s.commit(`1={"email":"ada","id":1}`, `2={"email":"ben","boss":"ADA","id":2}`)
+		from := func(bosses string) string {
+			return named("q", `"sql":"SELECT o.id, b.email FROM shop.t o JOIN `+bosses+`","sink":{"kv":"out","key":"id"}`)
+		}
+		_, _, _, err := s.Changes.Create(t.Context(), []byte(from("(SELECT DISTINCT email FROM shop.t) b ON b.email = o.boss")))
+		s.wantError(err, "group its table by lower() of the column first")
+		s.create(from("(SELECT lower(email) AS email FROM shop.t GROUP BY 1) b ON b.email = lower(o.boss)"))
+		s.wantTable("q", `{"id":2,"email":"ada"}`)
+	})
+}
+
 func TestRegroupedViewStopsWhenItsKeyIsNoLongerUnique(t *testing.T) {
 	withStaff(t, func(s *sourceScene) {
 		s.create(named("q", `"sql":"`+withBoss+`","sink":{"kv":"out","key":"email"}`))

@@ -83,7 +83,7 @@ func (m *managed) asWriter(v *catalogue.Query) (spec.Writer, error) {
 	if err != nil {
 		return spec.Writer{}, err
 	}
-	return m.catalogue.AsWriter(m.t.Context(), v, p)
+	return p.AsWriter(), nil
 }
 
 // firstFailure returns the reason in the first dead letter of query "q".
@@ -106,12 +106,9 @@ func (m *managed) create(spec string) {
 }
 
 // createAs06 stores a query as release 0.6 did.
-func (m *managed) createAs06(spec string) { m.createWithPlanner(spec, 0) }
-
-// createWithPlanner is like createAs06, with an earlier version of the SQL planner.
-func (m *managed) createWithPlanner(spec string, planner int) {
+func (m *managed) createAs06(spec string) {
 	m.t.Helper()
-	entrytest.Store(m.t, m.Manager, m.config, spec, planner)
+	entrytest.Store(m.t, m.Manager, m.config, spec)
 	synctest.Wait()
 }
 

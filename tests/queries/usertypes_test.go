@@ -7,9 +7,7 @@ import (
 	"testing/synctest"
 
 	"leat/queries/manage"
-	"leat/queries/querytest/entrytest"
 	"leat/queries/source/store"
-	"leat/queries/stored/catalogue"
 )
 
 // describeLevels gives shop.t a citext, and an enum with labels like "low=1 high=2". Without labels, both are text.
@@ -147,25 +145,6 @@ func TestOldRecordsHaveTheRanksOfRenamedLabels(t *testing.T) {
 	})
 }
 
-func TestViewsOfEarlierPlannersCompareTexts(t *testing.T) {
-	const statement = "SELECT max(level) AS top, count(DISTINCT email) AS n FROM shop.t"
-	withViewOfPlanner(t, 3, "SELECT id FROM shop.t", func(s *sourceScene) {
-		s.describeLevels("low=1 high=2")
-		s.commit(ticket(1, "low"), ticket(2, "high"), "3=")
-		s.check(s.Changes.Delete(s.t.Context(), "q"))
-		s.createWithPlanner(sqlSpec("q", statement), entrytest.Planner05)
-		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = 3 })
-		s.wantTable("q", `{"top":"low","n":2}`)
-		s.wantWarnings("q", `column "level"`, `column "email"`)
-		if types := s.stored("q").SQL.Tables["shop.t"].UserTypes; types != nil {
-			s.t.Errorf("the view has stored the types %v, which its plan ignores", types)
-		}
-		s.check(s.send(s.Changes.Rebuild, sqlSpec("q", statement)))
-		s.wantTable("q", `{"top":"high","n":1}`)
-		s.wantWarnings("q")
-	})
-}
-
 func TestWarningSaysToRebuildAViewThatIsOlderThanTheType(t *testing.T) {
 	withTickets(t, func(s *sourceScene) {
 		const statement = "SELECT max(level) AS v FROM shop.t"
@@ -178,17 +157,6 @@ func TestWarningSaysToRebuildAViewThatIsOlderThanTheType(t *testing.T) {
 		s.wantWarnings("q", "otherwise rebuild the views")
 		s.check(s.send(s.Changes.Rebuild, sqlSpec("q", statement)))
 		s.wantTable("q", `{"v":"high"}`)
-		s.wantWarnings("q")
-	})
-}
-
-func TestWarningSaysThatASinkKeyNeedsText(t *testing.T) {
-	withTickets(t, func(s *sourceScene) {
-		const sink = `,"sink":{"kv":"x","key":"email"}`
-		s.createAs06(named("q", `"sql":"SELECT email, max(level) AS v FROM shop.t GROUP BY 1"`+sink))
-		s.wantWarnings("q", "the sink key that is valid only for text", "the sink key that is valid only for text")
-		s.check(s.send(s.Changes.Rebuild, named("q", `"sql":"SELECT lower(email) email, max(level) v FROM shop.t GROUP BY 1"`+sink)))
-		s.wantTable("q", `{"email":"ada","v":"high"}`)
 		s.wantWarnings("q")
 	})
 }
@@ -301,13 +269,6 @@ func TestReadersFollowTheTypesOfAnEditedWriter(t *testing.T) {
 		s.wantRows("q", `{"id":4}`, `{"id":5}`)
 		s.create(sqlSpec("groups", "SELECT count(DISTINCT email) AS n FROM v"))
 		s.wantError(s.send(s.Changes.Edit, text), `the state of query "groups"`)
-	})
-}
-
-func TestViewThatIsValidOnlyForTextGetsTheNewestOtherRules(t *testing.T) {
-	withTickets(t, func(s *sourceScene) {
-		s.create(sqlSpec("q", "SELECT email FROM shop.t GROUP BY email::text"))
-		s.wantPlanner("after the refusal", 3)
 	})
 }
 

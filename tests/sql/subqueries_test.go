@@ -213,7 +213,7 @@ func TestLongKeysInSingleSelects(t *testing.T) {
 	})
 }
 
-// TestManySubqueries has statements that are within the limit for steps only without guards and semi joins.
+// TestManySubqueries has statements whose guards and semi joins take more steps than one byte can number.
 func TestManySubqueries(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -125,7 +125,7 @@ func Run(ctx context.Context, c Config) (checkpoint.RowCounts, error) {
 	}
 	names := plan.Names{
 		Topics: sources, Formats: tables.formats(), SinkKinds: c.SinkKinds, Limited: c.AdHoc, Details: c.Output.Details,
-		SQLTables: sqltable.ResolverFunc(q.SQLPins().Resolve), // the tables are fixed, but not the version of the planner
+		SQLTables: q.SQLPins(),
 	}
 	plan, _, problems := names.Compile(ctx, c.Spec)
 	if len(problems) > 0 {

@@ -4,9 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/manage"
 	"leat/queries/querytest"
-	"leat/queries/querytest/entrytest"
 )
 
 // thirds writes out $A and $B, two numbers with the same nearest float.
@@ -62,19 +60,17 @@ func TestDeletionWithoutItsRow(t *testing.T) {
 	n.want(`SELECT k FROM t ORDER BY k`, "0.3333333333333333; NaN")
 }
 
-// TestEarlierObjectsKeepRounding: the state of a view has rounded keys, and so have the deletions in a topic.
-func TestEarlierObjectsKeepRounding(t *testing.T) {
+// TestEarlierTablesKeepRounding: the deletions in the topic of such a table have rounded keys.
+func TestEarlierTablesKeepRounding(t *testing.T) {
 	t.Parallel()
-	var config manage.ManagerConfig
-	n := newNode(t, querytest.Bus(t, nil), Limits{}, func(c *manage.ManagerConfig) { config = *c })
+	n := newNode(t, querytest.Bus(t, nil), Limits{})
 	n.run()
 	n.want(`CREATE TABLE t (j jsonb); CREATE TABLE keyed (k jsonb PRIMARY KEY) WITH (partitions = 1)`, "CREATE TABLE")
 	n.dropCanonicalKeys()
-	entrytest.Store(t, n.manager, config, `{"name":"old","sql":"SELECT count(DISTINCT j) FROM t"}`, entrytest.Planner05)
 	n.want(thirds(`INSERT INTO keyed VALUES ('[$A]')`), thirds(`INSERT 0 1; the key "[$A]" may be ambiguous…`))
 	n.produce("keyed", []byte("[0.3333333333333333]"), "")
 	n.want(thirds(`CREATE MATERIALIZED VIEW fresh AS SELECT count(DISTINCT j) FROM t;
-		INSERT INTO t VALUES ('[$A]'), ('[$B]'); SELECT * FROM old, fresh`), "1|2")
+		INSERT INTO t VALUES ('[$A]'), ('[$B]'); SELECT * FROM fresh`), "2")
 	n.want(`SELECT count(*) FROM keyed`, "0")
 }
 

@@ -58,8 +58,7 @@ func TestEnumsAsTextStillWork(t *testing.T) {
 		{`SELECT max(x) FROM (SELECT level x FROM shop.t UNION ALL SELECT plain FROM shop.t) s`, "low", "level"},
 		{`SELECT max(upper(level) || '!') FROM shop.t WHERE level LIKE '%' AND level <> plain`, "LOW!", ""},
 		{`SELECT k FROM shop.t ORDER BY level COLLATE "C" LIMIT 1`, "2", "level"},
-		{`SELECT level FROM shop.t GROUP BY level::text ORDER BY level LIMIT 1`, "high", "level"},
-		{`CREATE MATERIALIZED VIEW m AS SELECT email FROM shop.t GROUP BY email::text; SELECT count(*) FROM m`, "2", ""},
+		{`CREATE MATERIALIZED VIEW m AS SELECT email::text FROM shop.t GROUP BY 1; SELECT count(*) FROM m`, "2", ""},
 		{`CREATE TABLE kept (l varchar(4)); INSERT INTO kept SELECT max(level) FROM shop.t; TABLE kept`, "high", ""},
 	} {
 		if c.notices != "" {
@@ -211,9 +210,25 @@ func TestSubscriptionsCompareUserTypes(t *testing.T) {
 	}
 }
 
-// TestSelectThatIsValidOnlyForTextGuardsSubqueries has a subquery that fails for the rows that do not reach it.
-func TestSelectThatIsValidOnlyForTextGuardsSubqueries(t *testing.T) {
+// TestStatementsThatAreValidOnlyForText has statements that Postgres refuses too, each with its remedy.
+func TestStatementsThatAreValidOnlyForText(t *testing.T) {
 	t.Parallel()
-	startLevels(t).want(`SELECT level FROM shop.t a WHERE CASE WHEN k > 1 THEN `+
-		`(SELECT sum(1 / (k - 1)) FROM shop.t WHERE k = a.k) > 0 END GROUP BY level::text`, "high")
+	s := startLevels(t)
+	for _, c := range []struct{ statement, code, remedy, rows string }{
+		{
+			`SELECT level FROM shop.t GROUP BY level::text ORDER BY 1`, "42803 at level",
+			`SELECT level::text FROM shop.t GROUP BY level::text ORDER BY 1 LIMIT 1`, "high",
+		},
+		{
+			`CREATE MATERIALIZED VIEW m AS SELECT email FROM shop.t GROUP BY email::text`, "42803 at email",
+			`SELECT count(*) FROM (SELECT any_value(email) FROM shop.t GROUP BY email::text) g`, "2",
+		},
+		{
+			`SELECT DISTINCT level FROM shop.t ORDER BY level::text`, "42P10 at ::text",
+			`SELECT DISTINCT level::text FROM shop.t ORDER BY 1 LIMIT 1`, "high",
+		},
+	} {
+		s.want(c.statement, c.code)
+		s.want(c.remedy, c.rows)
+	}
 }

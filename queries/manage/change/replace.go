@@ -132,7 +132,7 @@ func (r *request) mayComputeOtherRows(ctx context.Context, q *catalogue.Query) (
 	}
 	differ := func(a, b any) bool { return !bytes.Equal(bus.EncodeDoc(a), bus.EncodeDoc(b)) }
 	return differ(v.Stamp, q.Stamp) || len(v.Zones) > 0 && differ(v.Zones, q.Zones) ||
-		len(v.Tables) > 0 && differ(v.Tables, q.Tables) || v.SQL != nil && q.SQL != nil && v.SQL.Planner != q.SQL.Planner, nil
+		len(v.Tables) > 0 && differ(v.Tables, q.Tables), nil
 }
 
 // planHandover returns the handover from q to the version built, whose plan is next, and what it would lose. The

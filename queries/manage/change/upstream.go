@@ -89,10 +89,7 @@ func describe(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Qu
 	if err != nil {
 		return nil, nil, err
 	}
-	w, err := queries.AsWriter(ctx, v, p)
-	if err != nil {
-		return nil, nil, err
-	}
+	w := p.AsWriter()
 	t := authz.TouchedByVersion(v)
 	slices.Sort(t.Topics)
 	slices.Sort(t.Subjects)

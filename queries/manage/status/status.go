@@ -344,9 +344,6 @@ func (sr *Reader) addStoredWarnings(s *Status, q *catalogue.Query) {
 	if q.Handover != nil {
 		s.Warnings = append(s.Warnings, q.Handover.Warnings...)
 	}
-	if text := sr.catalogue.PlannerWarning(q); text != "" && !slices.Contains(s.Warnings, text) {
-		s.Warnings = append(slices.Clip(s.Warnings), text)
-	}
 }
 
 // typeWarnings returns the warnings about the column types and the schemas of a query with the status s.

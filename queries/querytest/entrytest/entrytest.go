@@ -9,17 +9,12 @@ import (
 	"leat/queries/manage"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
-	"leat/queries/spec/sqltable"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/sqlcatalog"
 )
 
-// Planner05 is the version of the SQL planner in release 0.5.
-const Planner05 = 1
-
 // Store adds a query to the catalogue of m, whose configuration is c, with the entry that release 0.6 would write.
-// planner is the version of the SQL planner, or 0 for the newest. Release 0.5 wrote the same entry with Planner05.
-func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string, planner int) {
+func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string) {
 	t.Helper()
 	ctx := t.Context()
 	queries := catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
@@ -31,9 +26,6 @@ func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string,
 	stamp := catalogue.Stamp{Release: "0.4", Sessions: 1, ExactKeys: true, PushesFilters: true}
 	names.Semantics = (&catalogue.Version{Stamp: stamp}).Semantics()
 	names.SQLTables = tables.Resolver(ctx, names)
-	if planner != 0 {
-		names.SQLTables = sqltable.ForPlanner(names.SQLTables, planner)
-	}
 	p, _, problems := names.Compile(ctx, []byte(text))
 	if len(problems) > 0 {
 		t.Fatal(problems.Fault())

@@ -9,9 +9,9 @@ import (
 	"leat/queries/stored/checkpoint"
 )
 
-// Caveats says which rows a query has left out, and whether its plan or its definitions are outdated. It says the same
-// about the queries that it reads, also through others. A caller that has read rows before the call gets all caveats
-// about those rows.
+// Caveats says which rows a query has left out, and whether its definitions are outdated. It says the same about the
+// queries that it reads, also through others. A caller that has read rows before the call gets all caveats about those
+// rows.
 func (r *Reader) Caveats(name string) []monitor.Caveat {
 	q, err := r.config.Catalogue.Readable(name)
 	if err != nil { // reading its rows fails too
@@ -44,9 +44,6 @@ func (r *Reader) ownCaveats(q *catalogue.Query, seen *checkpoint.Checkpoint) (li
 		if seen.HasMissedRecords() {
 			list = append(list, monitor.MissedRecords(monitor.SubjectOf(q)))
 		}
-	}
-	if text := r.config.Catalogue.PlannerWarning(q); text != "" {
-		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "has to be rebuilt"})
 	}
 	if text := r.config.Tables.Outdated(q); text != "" {
 		list = append(list, monitor.Caveat{Query: q.Name, Message: text, What: "is outdated"})

@@ -1,12 +1,9 @@
 package lower
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
-	"leat/codecs"
-	"leat/internal/howto"
 	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/spec/advice"
@@ -19,24 +16,24 @@ import (
 type Statement struct {
 	*sql.Query
 	Tables *sqltable.Catalog
-	// Outdated means that the query keeps a plan that ignores the units of times, and that these would change it.
-	Outdated bool
 
-	withUnits *sql.Query // bound to Tables.WithUnits; nil if there are no such tables, or they refuse the statement
-	sources   []sql.Use  // by spec.Query.Sources
+	sources []sql.Use // by spec.Query.Sources
 }
 
 // Binder binds the field "sql". It returns nil after it has reported a problem.
 type Binder func(*spec.Statement) *Statement
 
-// BindTo returns the Binder for the tables of a resolver, see sqltable.CatalogOf.
-func BindTo(tables sqltable.Resolver) Binder {
+// BindTo returns the Binder for the tables of a resolver, see sqltable.CatalogOf. unranked is
+// sql.Options.UnrankedComparisons.
+func BindTo(tables sqltable.Resolver, unranked bool) Binder {
 	return func(s *spec.Statement) *Statement {
 		before := s.Found()
 		bound := &Statement{Tables: sqltable.CatalogOf(s, tables)}
 		parsed, err := sql.ParseSelect(s.SQL)
 		if err == nil && s.Found() == before {
-			bound.Query, err = sql.Bind(parsed, bound.Tables.Options())
+			options := bound.Tables.Options()
+			options.UnrankedComparisons = unranked
+			bound.Query, err = sql.Bind(parsed, options)
 		}
 		if err == nil && bound.Query != nil && len(bound.Columns) == 0 { // such as SELECT * over a topic without records
 			err = sqlstate.Errorf(sqlstate.UndefinedColumn, "the rows of the query would have no columns")
@@ -47,27 +44,8 @@ func BindTo(tables sqltable.Resolver) Binder {
 		if s.Found() > before {
 			return nil
 		}
-		if tables := bound.Tables.WithUnits(); tables != nil {
-			bound.withUnits, err = sql.Bind(parsed, tables.Options())
-			bound.Outdated = err != nil || !bound.SamePlan(bound.withUnits)
-		}
 		return bound
 	}
-}
-
-// NewestUnits is like Units, but also knows the units that the planner of a stored query ignores.
-func (bound *Statement) NewestUnits() []codecs.TimeUnit {
-	return cmp.Or(bound.withUnits, bound.Query).Units()
-}
-
-// PlannerWarning says that the statement has an outdated plan, and what to do. It is "" for other queries.
-func (q *Query) PlannerWarning() string {
-	if q.Statement == nil || !q.Statement.Outdated {
-		return ""
-	}
-	return fmt.Sprintf(`query %q keeps the plan of release 0.5, which ignores event_time_unit: windows take seconds and `+
-		`other units for milliseconds, and joins and window functions keep all rows; %s corrects that`,
-		q.Name, howto.ReplaceQuery.For(q.Name))
 }
 
 // addSources gives the query a source for each table. bound may be nil.
@@ -105,9 +83,6 @@ func (b *binder) statement() bool {
 		b.Invalid(emit, `the rows of this statement change, so they are never final: remove "emit", or group by a window`)
 	}
 	q.Notices = append(q.Notices, bound.Warnings...)
-	if bound.Outdated {
-		q.Notices = append(q.Notices, q.PlannerWarning())
-	}
 	for _, name := range bound.Tables.Unused() {
 		q.Notices = append(q.Notices, fmt.Sprintf(`%q in "tables" has no effect, because the statement does not name it`, name))
 	}

@@ -11,7 +11,6 @@ import (
 	"leat/internal/fault"
 	"leat/queries/spec"
 	"leat/queries/sql"
-	"leat/queries/sql/rules"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
@@ -93,14 +92,9 @@ func NewCatalog(r Resolver, once bool) *Catalog {
 	return &Catalog{resolver: r, once: once, planning: PlanningOf(r), entries: map[string]*entry{}}
 }
 
-// Planner returns the version of the planner with which the statement has to be bound.
-func (c *Catalog) Planner() rules.Version { return rules.Version(c.planning.Planner) }
-
 // Options returns the options with which the statement of a continuous query has to be bound.
 func (c *Catalog) Options() sql.Options {
-	return sql.Options{
-		Catalog: c, Planner: c.Planner(), UniqueBy: c.planning.UniqueBy, SeparateParts: c.planning.SeparateParts,
-	}
+	return sql.Options{Catalog: c, UniqueBy: c.planning.UniqueBy, SeparateParts: c.planning.SeparateParts}
 }
 
 // Table implements sql.Catalog.
@@ -135,11 +129,7 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 		served := *e.whole
 		served.Topic, served.Changes, e.whole = ViewPrefix+w.Name, false, &served
 	}
-	if !c.Planner().KeepsDigits() {
-		rounding := *e.whole
-		rounding.Rounds, e.whole = true, &rounding
-	}
-	e.table = c.tableOf(e.whole)
+	e.table = e.whole.table(c.once)
 	for _, other := range c.entries {
 		if other.found.Kind == e.found.Kind && other.found.Name == e.found.Name && other.given == e.given {
 			e = other
@@ -249,22 +239,13 @@ func (c *Catalog) WithoutChanges(tables []*Definition) (_ *Catalog, replaced []*
 				continue
 			}
 			if own == nil {
-				own = &entry{name: e.name, given: e.given, found: e.found, whole: &present, table: c.tableOf(&present)}
+				own = &entry{name: e.name, given: e.given, found: e.found, whole: &present, table: present.table(c.once)}
 			}
 			other.entries[name] = own
 		}
 		replaced = append(replaced, &present)
 	}
 	return &other, replaced
-}
-
-// tableOf returns a table as the binder sees it.
-func (c *Catalog) tableOf(d *Definition) *sql.Table {
-	t := d.table(c.once)
-	if c.Planner().AppliesUnits() {
-		d.addUnits(t)
-	}
-	return t
 }
 
 // HasOnly reports whether c has resolved a name and no other.
@@ -391,6 +372,7 @@ func (d *Definition) table(once bool) *sql.Table {
 		t.Columns = append(t.Columns, column)
 	}
 	d.setRecordColumns(t)
+	d.addUnits(t)
 	return t
 }
 

@@ -71,7 +71,7 @@ type Definition struct {
 	// Sampled means that the names of the columns are those in the newest records, so that other records may have more.
 	Sampled bool   `json:"sampled,omitempty"`
 	Select  string `json:"select,omitempty"` // of a View
-	// Bindings keep the meaning of the names in Select. Views of release 0.6 and earlier have none.
+	// Bindings keep the meaning of the names in Select. Views stored by release 0.6 and earlier have none.
 	Bindings []sql.Binding `json:"bindings,omitempty"`
 	// MadeTopic is the ID of the topic if it was created together with the declaration.
 	MadeTopic uint64 `json:"made_topic,omitempty"`
@@ -86,8 +86,6 @@ type Definition struct {
 	RewriteEdit uint64 `json:"-"`
 	// Origins is sql.Table.Origins. It is not stored, because it affects only warnings.
 	Origins map[string]sqltype.Origin `json:"-"`
-	// Rounds is set for a query whose planner lacks rules.Version.KeepsDigits.
-	Rounds bool `json:"-"`
 	// BesideRounded is set if the statement reads a table for which hasRoundedKey is true. The jsonb outside of keys is
 	// then rounded too, because it would otherwise differ from the same number in that key.
 	BesideRounded bool `json:"-"`

@@ -20,7 +20,7 @@ func (d *Definition) keepsDigits(c *Column) bool {
 	case slices.Contains(d.Key, c.Name) && d.Writable() == nil:
 		return d.CanonicalKeys // see hasRoundedKey
 	}
-	return !d.Rounds && (!d.BesideRounded || slices.Contains(d.Key, c.Name))
+	return !d.BesideRounded || slices.Contains(d.Key, c.Name)
 }
 
 // hasRoundedKey reports whether the jsonb in the key of a table is always read as floats. Without CanonicalKeys, UPDATE
@@ -125,7 +125,7 @@ func (d *Definition) HasExactKeys() (has bool) {
 		if c.Type.Base == sqltype.JSONB && !d.keepsDigits(c) {
 			return false
 		}
-		has = has || c.Type.Base == sqltype.JSONB || c.Type.Base == sqltype.Numeric && !d.Rounds
+		has = has || c.Type.Base == sqltype.JSONB || c.Type.Base == sqltype.Numeric
 	}
 	return has
 }

@@ -10,7 +10,6 @@ import (
 	"leat/codecs"
 	"leat/queries/spec"
 	"leat/queries/sql/linerecord"
-	"leat/queries/sql/rules"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
@@ -41,19 +40,6 @@ func CatalogOf(s *spec.Statement, r Resolver) *Catalog {
 		c.given[n.Name] = d
 	}
 	return c
-}
-
-// WithUnits returns a catalog with the tables that c has looked up, for the first version of the planner that applies
-// units. It returns nil if that version would see the same tables. c has to be a result of CatalogOf.
-func (c *Catalog) WithUnits() *Catalog {
-	for _, e := range c.entries {
-		if !c.Planner().AppliesUnits() && e.whole.hasUnits() {
-			other := NewCatalog(ForPlanner(c.Pins(), rules.Units), false)
-			other.spec, other.given = c.spec, c.given
-			return other
-		}
-	}
-	return nil
 }
 
 // Unused returns the members of "tables" that the statement has not named.

@@ -87,7 +87,7 @@ func (d *Definition) KeyValues(paths []codecs.Path) func(part int, written codec
 			types[i], needed = c.Type, true
 		}
 	}
-	if !needed || d.Rounds || d.Writable() != nil {
+	if !needed || d.Writable() != nil {
 		return nil
 	}
 	return func(part int, written codecs.Value) codecs.Value { return valueInKey(types[part], written) }

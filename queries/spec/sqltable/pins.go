@@ -5,8 +5,6 @@ import (
 	"slices"
 
 	"leat/queries/spec"
-	"leat/queries/sql"
-	"leat/queries/sql/rules"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltext"
 	"leat/queries/sql/sqltype"
@@ -15,13 +13,19 @@ import (
 // Pins has all that the plan of a statement depends on besides its spec. The catalogue stores it with a query. It is
 // immutable.
 type Pins struct {
+	// Planner is storedPlanner in new pins. Lower numbers are decoded by the catalogue, and do not affect the plan here.
+	Planner int `json:"planner"`
 	Planning
 	Tables map[string]*Definition `json:"tables,omitempty"` // by Request.Name
+
+	hasGivenUnits bool // see HasTimeUnits
 }
+
+// storedPlanner is the number by which older nodes select their planner during a rolling upgrade.
+const storedPlanner = 5
 
 // Planning says how a statement is planned.
 type Planning struct {
-	Planner  int      `json:"planner"`             // sql.PlannerVersion
 	UniqueBy []string `json:"unique_by,omitempty"` // see sql.Options
 
 	SeparateParts bool `json:"separate_parts,omitempty"` // see sql.Options
@@ -32,20 +36,25 @@ func (p Planning) Over(r Resolver) Resolver { return planned{Resolver: r, Planni
 
 // Pins returns the tables that have been looked up.
 func (c *Catalog) Pins() *Pins {
-	p := &Pins{Planning: c.planning, Tables: map[string]*Definition{}}
+	p := &Pins{Planner: storedPlanner, Planning: c.planning, Tables: map[string]*Definition{}}
 	for name, e := range c.entries {
 		stored := *e.found
 		stored.Writer, stored.Described, stored.Origins, stored.Clash = nil, nil, nil, ""
 		stored.MessageNotice = ""
-		if !c.Planner().ComparesUserTypes() {
-			stored.UserTypes = nil
-		}
+		p.hasGivenUnits = p.hasGivenUnits || e.whole.hasUnits() && !e.found.hasUnits()
 		if stored.Kind == Stage {
 			name = stored.Name
 		}
 		p.Tables[name] = &stored
 	}
 	return p
+}
+
+// Clone returns a copy in which the members of Tables may be replaced.
+func (p *Pins) Clone() *Pins {
+	next := *p
+	next.Tables = maps.Clone(p.Tables)
+	return &next
 }
 
 // find returns the pinned table for a request, or nil. p may be nil.
@@ -64,7 +73,7 @@ func (p *Pins) Resolve(r Request) (*Definition, error) {
 	switch d := p.find(r); {
 	case d == nil:
 		return nil, Unknown(r.Name, nil)
-	case p.Planner > sql.PlannerVersion:
+	case p.Planner > storedPlanner:
 		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "the query was planned by a later release").
 			WithHint("Upgrade this node.")
 	default:
@@ -76,29 +85,19 @@ func (p *Pins) Resolve(r Request) (*Definition, error) {
 type planned struct {
 	Resolver
 	Planning
-	fallsBack bool // it is a result of Fallback
 }
 
-// ForPlanner returns the tables of a resolver for statements that get the plans of a sql.PlannerVersion.
-func ForPlanner(r Resolver, version int) Resolver { return Planning{Planner: version}.Over(r) }
-
-// Fallback returns the tables of a resolver for statements that its version of the planner has refused, see
-// rules.Version.Fallback. It returns nil if there is no version to try, if the resolver is nil, or if it fixes the
-// version, as that of a stored query does.
-func Fallback(r Resolver) Resolver {
-	switch r := r.(type) {
-	case nil, *Pins:
-		return nil
-	case planned:
-		if !r.fallsBack {
-			return nil
+// AsText returns the tables of a resolver with their enums and citext as plain text, and without Planning.UniqueBy.
+func AsText(r Resolver) Resolver {
+	return Planning{SeparateParts: PlanningOf(r).SeparateParts}.Over(ResolverFunc(func(req Request) (*Definition, error) {
+		d, err := r.Resolve(req)
+		if err != nil {
+			return nil, err
 		}
-	}
-	next := rules.Version(PlanningOf(r).Planner).Fallback(true)
-	if next == 0 {
-		return nil
-	}
-	return planned{Resolver: r, Planning: Planning{Planner: int(next)}, fallsBack: true}
+		plain := *d
+		plain.UserTypes = nil
+		return &plain, nil
+	}))
 }
 
 // PlanningOf returns the planning of the statements that name the tables of a resolver.
@@ -109,11 +108,11 @@ func PlanningOf(r Resolver) Planning {
 	if p, is := r.(planned); is {
 		return p.Planning
 	}
-	return Planning{Planner: sql.PlannerVersion}
+	return Planning{}
 }
 
-// withPlanner returns a resolver with the version of the planner that p has, or that of present if p is nil.
-func (p *Pins) withPlanner(present Resolver, f ResolverFunc) Resolver {
+// withPlanning returns a resolver with the Planning of p, or with that of present if p is nil.
+func (p *Pins) withPlanning(present Resolver, f ResolverFunc) Resolver {
 	if p == nil {
 		return PlanningOf(present).Over(f)
 	}
@@ -126,10 +125,10 @@ type ResolverFunc func(Request) (*Definition, error)
 // Resolve implements Resolver.
 func (f ResolverFunc) Resolve(r Request) (*Definition, error) { return f(r) }
 
-// Renewed returns the tables for a query that is computed again with the same spec. It follows the types that
-// databases and other queries have now. Declarations, views, inferred types and the planner stay as p has them.
+// Renewed returns the tables for a query that is computed again with the same spec. It follows the types, user types
+// and time units that databases and other queries have now. Declarations, views and inferred types stay as p has them.
 func (p *Pins) Renewed(present Resolver) Resolver {
-	return p.withPlanner(present, func(r Request) (*Definition, error) {
+	return p.withPlanning(present, func(r Request) (*Definition, error) {
 		d := p.find(r)
 		if d == nil {
 			return present.Resolve(r)
@@ -148,7 +147,7 @@ func (p *Pins) Renewed(present Resolver) Resolver {
 // Extended returns the tables for a statement that has been edited. The query keeps the types that its state was
 // computed with, and learns the columns and the tables that it did not have.
 func (p *Pins) Extended(present Resolver) Resolver {
-	return p.withPlanner(present, func(r Request) (*Definition, error) {
+	return p.withPlanning(present, func(r Request) (*Definition, error) {
 		d := p.find(r)
 		switch {
 		case d == nil || d.Kind == Stage:
@@ -232,7 +231,7 @@ func (p *Pins) WithWriter(w *spec.Writer) *Pins {
 	if p == nil {
 		return nil
 	}
-	next := &Pins{Planning: p.Planning, Tables: maps.Clone(p.Tables)}
+	next := p.Clone()
 	for name, d := range p.Tables {
 		if d.Kind != Query || d.Name != w.Name {
 			continue
@@ -252,10 +251,10 @@ func (p *Pins) WithWriter(w *spec.Writer) *Pins {
 // WithUserTypes returns the pins of a reader with the user types of those members that an edit of a query has given
 // other origins. The other members keep their types, whose labels the reader follows itself. p may be nil.
 func (p *Pins) WithUserTypes(before, after *spec.Writer) *Pins {
-	if p == nil || !rules.Version(p.Planner).ComparesUserTypes() {
+	if p == nil {
 		return p
 	}
-	next := &Pins{Planning: p.Planning, Tables: maps.Clone(p.Tables)}
+	next := p.Clone()
 	for name, d := range p.Tables {
 		if d.Kind != Query || d.Name != after.Name {
 			continue
@@ -281,8 +280,7 @@ func (p *Pins) HasStages() bool {
 // Widened returns the pins of a query that keeps its state although columns of sources have other types now. present
 // has the same tables with those types. The query gets no new columns, so that SELECT * keeps its meaning.
 func (p *Pins) Widened(present *Pins) *Pins {
-	next := *p
-	next.Tables = maps.Clone(p.Tables)
+	next := p.Clone()
 	for name, d := range p.Tables {
 		now := present.Tables[name]
 		if now == nil || d.Kind != Source && d.Kind != Stage {
@@ -299,14 +297,13 @@ func (p *Pins) Widened(present *Pins) *Pins {
 		}
 		next.Tables[name] = &wider
 	}
-	return &next
+	return next
 }
 
 // WithLabels returns the pins of a query that keeps its state although enums have further labels now. present has the
 // present descriptions of these types, by the IDs that they have in p.
 func (p *Pins) WithLabels(present map[string]*sqltype.UserType) *Pins {
-	next := *p
-	next.Tables = maps.Clone(p.Tables)
+	next := p.Clone()
 	for name, d := range p.Tables {
 		own := *d
 		own.UserTypes = maps.Clone(d.UserTypes)
@@ -317,7 +314,7 @@ func (p *Pins) WithLabels(present map[string]*sqltype.UserType) *Pins {
 		}
 		next.Tables[name] = &own
 	}
-	return &next
+	return next
 }
 
 // ReadAlike reports whether two versions of a query read the same tables in the same way, apart from their columns.

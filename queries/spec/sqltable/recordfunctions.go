@@ -22,7 +22,7 @@ func (c *Catalog) AddRecordColumn(t *sql.Table, function string) bool {
 	e.whole = d.clone()
 	e.whole.Columns = append(e.whole.Columns, column)
 	declaration := t.Declaration
-	*t = *c.tableOf(e.whole)
+	*t = *e.whole.table(c.once)
 	t.Declaration = declaration
 	return true
 }

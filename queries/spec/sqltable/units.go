@@ -1,13 +1,21 @@
 package sqltable
 
 import (
+	"maps"
+	"slices"
+
 	"leat/codecs"
 	"leat/queries/sql"
-	"leat/queries/sql/rules"
 )
 
-// IgnoresUnits reports whether the planner of a query takes every integer time for milliseconds.
-func (p *Pins) IgnoresUnits() bool { return !rules.Version(p.Planner).AppliesUnits() }
+// HasTimeUnits reports whether a table states the unit of an integer time. A unit in the field "tables" of the spec is
+// known only to a result of Catalog.Pins, and not to pins that have been decoded. p may be nil.
+func (p *Pins) HasTimeUnits() bool {
+	if p == nil {
+		return false
+	}
+	return p.hasGivenUnits || slices.ContainsFunc(slices.Collect(maps.Values(p.Tables)), (*Definition).hasUnits)
+}
 
 // unitOf returns the stated unit of an integer column that counts the time since 1970.
 func (d *Definition) unitOf(c *Column) codecs.TimeUnit {
@@ -27,7 +35,7 @@ func (d *Definition) hasUnits() bool {
 	return d.Options["event_time_unit"] != nil || len(d.TimeUnits) > 0
 }
 
-// addUnits completes a result of table with the units of its integer times, and with the event time among them.
+// addUnits completes a table with the units of its integer times, and with the event time among them.
 func (d *Definition) addUnits(t *sql.Table) {
 	if !d.hasUnits() {
 		return

@@ -11,16 +11,27 @@ import (
 // join then retracts and emits all of its pairs. A semi join stores its left rows in the order of the compared value,
 // and reads only those between the old and the new average. Both have the same rows if nothing else uses the average.
 
-// RankComparisons replaces the joins of such comparisons by semi joins. It has to follow UseEventTime, because joins in
-// event time stay as they are.
+// maxRankedJoins limits the joins that RankComparisons adds. Each condition gets a semi join of its own, whereas one
+// inner join tests any number of them.
+const maxRankedJoins = 250
+
+// RankComparisons replaces the joins of such comparisons by semi joins, up to maxRankedJoins. It has to follow
+// UseEventTime, because joins in event time stay as they are.
 func (p *Planner) RankComparisons(root *Node) *Node {
+	added := 0
+	semiJoins := func(c comparison, n *Node) *Node {
+		if added += max(1, len(c.orders)); added > maxRankedJoins {
+			return n
+		}
+		return p.semiJoins(c)
+	}
 	needs := Needs(root)
 	return p.transform(root, func(old, n *Node) *Node {
 		join, _ := n.Op.(Join)
 		for i := 0; join.Type == relation.Inner && join.Reach == nil && i < 2; i++ {
 			c, ok := p.comparisonOf(n.Inputs[i], n.Inputs[1-i], join.Conditions, needs[old])
 			if ok && c.orders != nil && c.hasOneBound() {
-				return p.semiJoins(c)
+				return semiJoins(c, n)
 			}
 		}
 		// A condition that can be true for an empty subquery, such as one on count(*), follows a left join.
@@ -36,7 +47,7 @@ func (p *Planner) RankComparisons(root *Node) *Node {
 		if !ok || c.orders == nil && c.keys == nil || c.hasGuardedKey() {
 			return n
 		}
-		return p.semiJoins(c)
+		return semiJoins(c, n)
 	})
 }
 

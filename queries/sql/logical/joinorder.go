@@ -29,7 +29,7 @@ func (o *optimizer) orderJoins(n *Node, conditions []*scalar.Expr) *Node {
 	// A join in event time depends on which rows its left side has, so these keep the order of the statement.
 	written := slices.ContainsFunc(g.inputs, (*Node).IsProbed) || o.continuous && g.hasEventTimes()
 	var bounds, best []*Node
-	if o.continuous && o.Version.RanksComparisons() {
+	if o.continuous && !o.UnrankedComparisons {
 		bounds = g.takeBounds()
 	}
 	var least float64

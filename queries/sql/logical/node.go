@@ -3,8 +3,7 @@
 //
 // A Planner removes that correlation while the tree is being built (apply.go). Optimize then pushes filters down and
 // orders joins, and UseEventTime finds the operations that can follow the watermark. Package staging turns the result
-// into stages of package relation. A change that gives any statement another plan has to depend on Planner.Version, see
-// package rules.
+// into stages of package relation. A change that gives any statement another plan has to raise plan.Revision.
 //
 // The ID of a column is unique within a row, but not within the tree. For example, the key of a group may keep the ID
 // of the column that is grouped by.

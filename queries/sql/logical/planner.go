@@ -5,16 +5,16 @@ import (
 
 	"leat/codecs"
 	"leat/queries/relation"
-	"leat/queries/sql/rules"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
 
-// Planner makes the nodes and the columns of one statement. It needs only a Version, and a copy continues
+// Planner makes the nodes and the columns of one statement. The zero value is ready to use, and a copy continues
 // independently. Its methods may call Refuse.
 type Planner struct {
-	Version    rules.Version
+	UnrankedComparisons bool // the caller does not apply RankComparisons
+
 	Session    *scalar.Session // nil for the default settings
 	lastColumn scalar.ColumnID
 	work       int

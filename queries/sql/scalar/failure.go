@@ -9,7 +9,7 @@ import (
 )
 
 // The functions that are not safe, but fail only if a value is out of range or a constant is wrong. Plans depend on
-// these lists, see package rules.
+// these lists, see plan.Revision.
 var (
 	totalFunctions = []string{
 		"+", "-", "*", "||", "@", "abs", "ceil", "ceiling", "floor", "round", "trunc", "array[]", "jsonb_build_array",

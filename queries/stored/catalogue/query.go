@@ -32,9 +32,8 @@ type Query struct {
 	Role      Role
 	ChangedMs int64 // the log time of the last change of the entry; only set in the Current version
 
-	kinds     sink.Kinds                  // for parsing other versions
-	withUnits atomic.Pointer[Query]       // the result of Catalogue.withUnits; nil until it is needed
-	planned   atomic.Pointer[codecs.Type] // the result of Catalogue.PlannedRow; likewise
+	kinds   sink.Kinds                  // for parsing other versions
+	planned atomic.Pointer[codecs.Type] // the result of Catalogue.PlannedRow; nil until it is needed
 }
 
 // Role is the relation of a version to its query.

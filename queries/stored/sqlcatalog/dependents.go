@@ -41,7 +41,7 @@ func (c *Catalog) Redeclared(v *catalogue.Query) (pins *sqltable.Pins, changed [
 			}
 		}
 		if changed == nil {
-			pins = &sqltable.Pins{Planning: v.SQL.Planning, Tables: maps.Clone(v.SQL.Tables)}
+			pins = v.SQL.Clone()
 		}
 		present.Rows = stored.Rows
 		pins.Tables[name], changed = present, append(changed, present)

@@ -26,8 +26,6 @@ type Statement struct {
 	Rows    *logical.Node
 	Outputs []*scalar.Expr
 	Order   []scalar.SortKey // in which the caller sorts the rows
-	// Fallback means that a newer planner has refused it, so that its enums and citext are plain text.
-	Fallback bool
 }
 
 // Findings are the result of Analyze.
@@ -74,7 +72,7 @@ func Analyze(s Statement, origins func(*logical.Table) map[string]sqltype.Origin
 	for _, d := range a.found {
 		warning := d.String()
 		if a.untyped[d.origin] && d.needsType() {
-			warning += "; otherwise " + typeAdvice(s.Fallback)
+			warning += "; otherwise rebuild the views that pass it on or compare it, and define them in SQL"
 		}
 		f.Warnings = append(f.Warnings, warning)
 	}

@@ -69,15 +69,6 @@ func (d difference) needsType() bool {
 	return !d.collated && d.operation&(sqltype.Ordering|sqltype.Equality|sqltype.Patterns) != 0
 }
 
-// typeAdvice says how a statement comes to know an enum or a citext that it reads as plain text.
-func typeAdvice(fallback bool) string {
-	if fallback {
-		return "change the part of the statement or the sink key that is valid only for text: a sink key " +
-			"can rely on GROUP BY lower() of a citext, but not on the citext itself"
-	}
-	return "rebuild the views that pass it on or compare it, and define them in SQL"
-}
-
 // String returns the warning about the difference.
 func (d difference) String() string {
 	o := d.origin
