@@ -54,7 +54,7 @@ func (d *Decode) DecodeKeys(format recordkey.Format) {
 	d.keys = make([]*recordkey.Reader, len(d.decoders))
 	for source, decoder := range d.decoders {
 		if decoder != nil {
-			d.keys[source] = recordkey.NewReader(format, false)
+			d.keys[source] = recordkey.NewReader(format)
 		}
 	}
 }

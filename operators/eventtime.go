@@ -37,10 +37,8 @@ type EventTimeConfig struct {
 	Instants   codecs.Instants // how the values of the column are read
 	DelayMs    int64           // max_out_of_orderness or max_delay, plus allowed_lateness
 	MaxAheadMs int64           // how far past its append time a row may be and still move the watermark; 0 = no limit
-	// CapsAhead makes a row that is further ahead count as its append time plus MaxAheadMs.
-	CapsAhead  bool
-	Partitions int    // of all sources
-	Stamps     Stamps // of the rows of another query; nil for the records of a topic
+	Partitions int             // of all sources
+	Stamps     Stamps          // of the rows of another query; nil for the records of a topic
 	// MaxDelay makes append times move the watermark in place of event times. Highest then returns an append time.
 	MaxDelay bool
 	// Appended says that the event times are the append times of a stream. No such row is late: one that is behind the
@@ -92,9 +90,6 @@ func (e *EventTime) SetAheadSince(source int, t dataflow.Time) { e.ahead[source]
 // that has only such rows must not hold back the watermark forever. Once that has lasted for MaxAheadMs, the result is
 // the append time minus MaxAheadMs.
 func (e *EventTime) tooFarAhead(source int, appended dataflow.Time) dataflow.Time {
-	if e.c.CapsAhead {
-		return appended.Plus(e.c.MaxAheadMs)
-	}
 	if e.ahead[source] == dataflow.MinTime {
 		e.ahead[source] = appended
 	}

@@ -64,18 +64,16 @@ func TestMaxAhead(t *testing.T) {
 	const base = firstPlausible
 	for name, c := range map[string]struct {
 		appended, times []dataflow.Time
-		caps            bool
 		highest         dataflow.Time
 	}{
-		"a fast clock":         {appended: []dataflow.Time{100, 105}, times: []dataflow.Time{100, 900}, highest: 100},
-		"among old records":    {appended: []dataflow.Time{500, 500, 500}, times: []dataflow.Time{900, 1, 900}, highest: 1},
-		"within the limit":     {appended: []dataflow.Time{100, 105}, times: []dataflow.Time{100, 115}, highest: 115},
-		"only fast clocks":     {appended: []dataflow.Time{100, 109, 112}, times: []dataflow.Time{900, 909, 912}, highest: 102},
-		"a right one between":  {appended: []dataflow.Time{100, 109, 112}, times: []dataflow.Time{900, 50, 912}, highest: 50},
-		"stored by an earlier": {appended: []dataflow.Time{100, 105}, times: []dataflow.Time{100, 900}, caps: true, highest: 115},
+		"a fast clock":        {appended: []dataflow.Time{100, 105}, times: []dataflow.Time{100, 900}, highest: 100},
+		"among old records":   {appended: []dataflow.Time{500, 500, 500}, times: []dataflow.Time{900, 1, 900}, highest: 1},
+		"within the limit":    {appended: []dataflow.Time{100, 105}, times: []dataflow.Time{100, 115}, highest: 115},
+		"only fast clocks":    {appended: []dataflow.Time{100, 109, 112}, times: []dataflow.Time{900, 909, 912}, highest: 102},
+		"a right one between": {appended: []dataflow.Time{100, 109, 112}, times: []dataflow.Time{900, 50, 912}, highest: 50},
 	} {
 		for _, batch := range []int{1, len(c.times)} {
-			e := NewEventTime(EventTimeConfig{MaxAheadMs: 10, CapsAhead: c.caps, Partitions: 1})
+			e := NewEventTime(EventTimeConfig{MaxAheadMs: 10, Partitions: 1})
 			for from := 0; from < len(c.times); from += batch {
 				var values []codecs.Value
 				var appended []dataflow.Time

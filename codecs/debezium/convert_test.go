@@ -128,7 +128,7 @@ var conversions = []struct{ schema, sent, want string }{
 // decodeTyped returns the JSON of the values at the paths of a record, separated by spaces.
 func decodeTyped(t testing.TB, options debezium.Options, record string, paths ...codecs.Path) string {
 	t.Helper()
-	d := debezium.NewTyped(paths, options,
+	d := debezium.New(paths, options,
 		func(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) { return jsoncodec.New(paths), nil })
 	var columns codecs.Columns
 	if bad := d.Decode([][]byte{[]byte(record)}, &columns); len(bad) > 0 {

@@ -47,11 +47,10 @@ type Decoder struct {
 	rows     [2]rows // before and after the change
 	ops      []int   // columns with Op
 
-	cells    codecs.Columns
-	bad      []codecs.RowError
-	typed    *typed   // nil if only decimals are converted
-	decimals decimals // used without typed
-	skipped  bool     // it has skipped a plain row
+	cells   codecs.Columns
+	bad     []codecs.RowError
+	typed   *typed
+	skipped bool // it has skipped a plain row
 }
 
 // rows decodes the rows on one side of the changes.
@@ -62,9 +61,11 @@ type rows struct {
 	cells   codecs.Columns
 }
 
-// New returns a Decoder for paths. decoderOf returns a decoder of the records, and the same one if it has to be
-// prepared. It converts only the decimals in columns of JSON records, as the queries that release 0.3 stored expect.
-func New(paths []codecs.Path, decoderOf func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder)) *Decoder {
+// New returns a Decoder for paths, which converts values by their types. decoderOf returns a decoder of the records,
+// and the same one if it has to be prepared. A format with schemas has to be codecs.FormatSpec.Exact.
+func New(
+	paths []codecs.Path, options Options, decoderOf func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder),
+) *Decoder {
 	var envelope []codecs.Path
 	for _, name := range members {
 		envelope = append(envelope, codecs.MemberPath(name))
@@ -73,9 +74,11 @@ func New(paths []codecs.Path, decoderOf func([]codecs.Path) (codecs.Decoder, cod
 		envelope = append(envelope, codecs.NewPath(codecs.Step{Member: "payload"}, codecs.Step{Member: name}))
 	}
 	envelope = append(envelope, codecs.MemberPath("schema"))
-	d := &Decoder{width: len(paths)}
-	inner, framed := decoderOf(envelope)
-	d.envelope, d.framed = &shortened{inner: inner, column: schema}, framed
+	inner, framed := decoderOf(append(envelope, typedPaths(options.Flat)...))
+	d := &Decoder{envelope: inner, framed: framed, width: len(paths), typed: newTyped(paths, options, inner)}
+	if !options.Flat { // flat records are read whole
+		d.envelope = &shortened{inner: inner, column: schema}
+	}
 	var own [2][]codecs.Path
 	for column, path := range paths {
 		side := 1
@@ -119,9 +122,7 @@ func (d *Decoder) Misfits() (misfits []string) {
 func (d *Decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowError {
 	d.bad = append(d.bad[:0], d.envelope.Decode(values, &d.cells)...)
 	into.Reset(len(values), d.width)
-	if d.typed != nil {
-		d.typed.begin(values)
-	}
+	d.typed.begin(values)
 	refused := d.bad
 	for row := range values {
 		if len(refused) > 0 && refused[0].Row == row {
@@ -138,13 +139,10 @@ func (d *Decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 			into.Cols[column].Set(row, kind)
 		}
 	}
-	d.decimals.memory = d.decimals.memory[:0]
 	for side := range d.rows {
 		d.bad = append(d.bad, d.decodeRows(side, into)...)
 	}
-	if d.typed != nil {
-		d.finish(into)
-	}
+	d.finish(into)
 	slices.SortStableFunc(d.bad, func(a, b codecs.RowError) int { return a.Row - b.Row })
 	d.bad = slices.CompactFunc(d.bad, func(a, b codecs.RowError) bool { return a.Row == b.Row })
 	for _, e := range d.bad {
@@ -165,12 +163,7 @@ func (d *Decoder) decodeRows(side int, into *codecs.Columns) []codecs.RowError {
 		if text == "" {
 			text = "{}"
 		}
-		if d.typed != nil {
-			r.texts = append(r.texts, d.convert(row, side, bytesOf(text)))
-			continue
-		}
-		d.decimals.follow(d.cells.Cols[schema].Value(row).Str)
-		r.texts = append(r.texts, d.decimals.written(bytesOf(text)))
+		r.texts = append(r.texts, d.convert(row, side, bytesOf(text)))
 	}
 	bad := r.decoder.Objects(r.texts, &r.cells)
 	for k, column := range r.columns {
@@ -183,10 +176,10 @@ func (d *Decoder) decodeRows(side int, into *codecs.Columns) []codecs.RowError {
 
 // member returns a member of the envelope.
 func (d *Decoder) member(row, member int) codecs.Value {
-	if member == after && d.typed != nil && d.typed.options.Stream && d.member(row, op).Str == "d" {
+	if member == after && d.typed.options.Stream && d.member(row, op).Str == "d" {
 		member = before
 	}
-	if d.typed != nil && d.typed.options.Flat {
+	if d.typed.options.Flat {
 		return d.flatMember(row, member)
 	}
 	if v := d.cells.Cols[member].Value(row); !v.IsNull() {

@@ -14,7 +14,7 @@ func TestDecode(t *testing.T) {
 	t.Parallel()
 	path := codecs.NewPath(codecs.Step{Member: "id"})
 	before := codecs.NewPath(debezium.Before, codecs.Step{Member: "id"})
-	decoder := debezium.New([]codecs.Path{path, before, debezium.Op},
+	decoder := debezium.New([]codecs.Path{path, before, debezium.Op}, debezium.Options{},
 		func(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) { return jsoncodec.New(paths), nil })
 	records := []struct{ record, id, before, reason string }{
 		{`{"before":null,"after":"{\"id\":1}","op":"c"}`, "1", "null", ""},
@@ -59,7 +59,7 @@ func TestDecimals(t *testing.T) {
 			"," + column("v", "io.debezium.data.VariableScaleDecimal", "") + `,{"type":"string","field":"s"}`
 		return `"schema":{"type":"struct","fields":[{"type":"struct","fields":[` + row + `],"field":"after"}]}`
 	}
-	decoder := debezium.New([]codecs.Path{codecs.NewPath(), codecs.NewPath(codecs.Step{Member: "d"})},
+	decoder := debezium.New([]codecs.Path{codecs.NewPath(), codecs.NewPath(codecs.Step{Member: "d"})}, debezium.Options{},
 		func(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) { return jsoncodec.New(paths), nil })
 	for _, c := range []struct{ schema, row, want string }{
 		{schema("2"), `{"d":"AfQ=","v":{"scale":1,"value":"ew=="},"s":"AfQ="}`, `{"d":5.00,"v":12.3,"s":"AfQ="}`},

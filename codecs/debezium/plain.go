@@ -23,7 +23,7 @@ func (d *Decoder) isPlainRow(row int, kind codecs.Value, value []byte) bool {
 		case "c", "r", "u", "d", "t", "m":
 			return false
 		}
-		return d.typed == nil || !d.typed.options.Flat
+		return !d.typed.options.Flat
 	}
 	var own []string
 	switch state := d.member(row, status); {
@@ -48,13 +48,11 @@ func (d *Decoder) isPlainRow(row int, kind codecs.Value, value []byte) bool {
 
 // memberNames returns the members of a record, or of its payload. It returns nil for a format that does not tell them.
 func (d *Decoder) memberNames(row int, value []byte) (names []string) {
-	if d.typed != nil {
-		if written := d.avroType(row); written != nil {
-			for _, f := range written.Fields {
-				names = append(names, f.Name)
-			}
-			return names
+	if written := d.avroType(row); written != nil {
+		for _, f := range written.Fields {
+			names = append(names, f.Name)
 		}
+		return names
 	}
 	var record, inner map[string]json.RawMessage
 	if json.Unmarshal(value[max(0, bytes.IndexByte(value, '{')):], &record) != nil { // it may begin with a frame

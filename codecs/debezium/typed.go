@@ -7,7 +7,7 @@ import (
 	"leat/codecs/jsoncodec"
 )
 
-// Paths of a Decoder that NewTyped returns. ChangeTime is when the database made the change, in milliseconds since
+// Further paths of a Decoder. ChangeTime is when the database made the change, in milliseconds since
 // 1970. A path that ends with AsSent leads to a value as the record has it, without conversion.
 var (
 	ChangeTime = codecs.NewPath(codecs.Step{Index: -40, IsIndex: true})
@@ -28,7 +28,7 @@ func Column(path codecs.Path) (within codecs.Path, ok bool) {
 	return codecs.NewPath(steps...), true
 }
 
-// The columns of the envelope that only a typed Decoder has. Those up to payload are followed by the same member of
+// The columns of the envelope that conversions read. Those up to payload are followed by the same member of
 // the payload.
 const (
 	sourceTime = schema + 1 + 2*iota
@@ -64,19 +64,8 @@ type typed struct {
 	sent   [2]rows             // the paths that are read from the rows without conversion
 }
 
-// NewTyped is like New, for a Decoder that converts values as a converter does. A format with schemas has to be
-// codecs.FormatSpec.Exact.
-func NewTyped(
-	paths []codecs.Path, options Options, decoderOf func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder),
-) *Decoder {
-	var inner codecs.Decoder
-	d := New(paths, func(envelope []codecs.Path) (_ codecs.Decoder, framed codecs.FramedDecoder) {
-		inner, framed = decoderOf(append(envelope, typedPaths(options.Flat)...))
-		return inner, framed
-	})
-	if options.Flat { // it reads whole records, so they must not be shortened
-		d.envelope = inner
-	}
+// newTyped prepares the conversions for paths. inner decodes the records.
+func newTyped(paths []codecs.Path, options Options, inner codecs.Decoder) *typed {
 	t := &typed{converter: newConverter(options)}
 	t.avro, _ = inner.(codecs.ExactDecoder)
 	var sent [2][]codecs.Path
@@ -97,8 +86,7 @@ func NewTyped(
 	for side := range sent {
 		t.sent[side].decoder = jsoncodec.New(sent[side])
 	}
-	d.typed = t
-	return d
+	return t
 }
 
 // isPart reports whether a path may lead to a member of a struct that is converted to one value, as total.scale does.
@@ -235,7 +223,7 @@ type Description struct {
 	IsDocument bool
 }
 
-// Describe describes a record of the last batch. The Decoder must be one that NewTyped has returned.
+// Describe describes a record of the last batch.
 func (d *Decoder) Describe(row int) Description {
 	if d.member(row, after).Kind == codecs.String {
 		return Description{IsDocument: true}

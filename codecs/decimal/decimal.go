@@ -194,26 +194,20 @@ const moreDigits = 6
 // Quo returns n / m, rounded to six digits more than the larger of the two scales. A small quotient gets as many
 // further digits as it needs to have six significant ones, up to MaxDigits. Trailing zeros beyond the larger scale are
 // removed. m must not be 0.
-func (n Number) Quo(m Number) Number { return n.quo(m, MaxDigits) }
-
-// ShortQuo is Quo without the further digits of small quotients.
-func (n Number) ShortQuo(m Number) Number { return n.quo(m, 0) }
-
-// quo adds further digits only up to the scale most.
-func (n Number) quo(m Number, most int) Number {
+func (n Number) Quo(m Number) Number {
 	x, y, scale := align(n, m)
 	places := scale + moreDigits
 	for {
 		digits := new(big.Int).Mul(x, powerOfTen(places+1)) // one more, for rounding
 		digits.Quo(digits, y)
-		if x.Sign() == 0 || places >= most || digits.CmpAbs(powerOfTen(moreDigits)) >= 0 {
+		if x.Sign() == 0 || places >= MaxDigits || digits.CmpAbs(powerOfTen(moreDigits)) >= 0 {
 			return Number{digits, places + 1}.Round(places).trim(scale)
 		}
 		has := 0
 		for digits.CmpAbs(powerOfTen(has)) >= 0 {
 			has++
 		}
-		places = min(most, places+moreDigits+1-has)
+		places = min(MaxDigits, places+moreDigits+1-has)
 	}
 }
 

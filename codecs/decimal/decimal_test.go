@@ -78,9 +78,11 @@ func TestArithmetic(t *testing.T) {
 			t.Fatalf("%s against %s: %d", a, b, a.Cmp(b))
 		}
 		if y.Sign() != 0 {
-			q := a.ShortQuo(b)
-			check("quotient", q.Round(scale+moreDigits), new(big.Rat).Quo(x, y), scale+moreDigits)
-			if q.Scale() < scale || q.Scale() > scale+moreDigits {
+			q := a.Quo(b)
+			places := max(q.Scale(), scale+moreDigits)
+			check("quotient", q.Round(places), new(big.Rat).Quo(x, y), places)
+			isSmall := q.Cmp(FromInt(1)) < 0 && q.Cmp(FromInt(-1)) > 0
+			if q.Scale() < scale || q.Scale() > scale+moreDigits && !isSmall {
 				t.Fatalf("%s / %s is %s", a, b, q)
 			}
 		}

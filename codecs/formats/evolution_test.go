@@ -228,7 +228,7 @@ func TestKeysKeepTheirNames(t *testing.T) {
 	} {
 		registry := formatstest.New()
 		registry.Put("t-key", language, versions[0])
-		reader := recordkey.NewReader(keyFormat(t, registry, true), false)
+		reader := recordkey.NewReader(keyFormat(t, registry, true))
 		frame, write := framed(registry.Put("t-key", language, versions[1])), encode
 		if language == "PROTOBUF" {
 			frame, write = append(frame, 0), encodeMessage

@@ -36,19 +36,18 @@ func (f *format) KeyType() (*codecs.Type, error) {
 }
 
 // KeyDecoder implements recordkey.Format.
-func (f *format) KeyDecoder(looseNames bool) recordkey.Decoder {
-	return f.library.newKeyDecoder(f.topic, looseNames)
+func (f *format) KeyDecoder() recordkey.Decoder {
+	return f.library.newKeyDecoder(f.topic)
 }
 
 // keyDecoder implements recordkey.Decoder.
 type keyDecoder struct {
-	format     *format
-	frames     *decoder
-	looseNames bool
-	pinned     *pinnedKeys // nil = the present subjects count
-	origins    map[uint32]keyOrigin
-	schemas    map[uint32]*registry.Schema
-	types      map[string]*keyType // by frame, including the message index
+	format  *format
+	frames  *decoder
+	pinned  *pinnedKeys // nil = the present subjects count
+	origins map[uint32]keyOrigin
+	schemas map[uint32]*registry.Schema
+	types   map[string]*keyType // by frame, including the message index
 	// typeBytes is the memory of the parsed schemas that types refer to.
 	typeBytes int64
 	// unpinned counts the schemas that have become key schemas of the topic since its subjects were pinned.
@@ -73,17 +72,17 @@ type keyType struct {
 	renaming codecs.Decoder // see renamingDecoder
 }
 
-func (l *Library) newKeyDecoder(topic string, looseNames bool) *keyDecoder {
-	f := &format{library: l, topic: topic, asWritten: true, omitsExtensions: looseNames}
+func (l *Library) newKeyDecoder(topic string) *keyDecoder {
+	f := &format{library: l, topic: topic, asWritten: true}
 	return &keyDecoder{
-		format: f, frames: f.newDecoder([]codecs.Path{{}}), looseNames: looseNames,
+		format: f, frames: f.newDecoder([]codecs.Path{{}}),
 		origins: map[uint32]keyOrigin{}, schemas: map[uint32]*registry.Schema{}, types: map[string]*keyType{},
 	}
 }
 
 // Prepare implements recordkey.Decoder.
 func (d *keyDecoder) Prepare(ctx context.Context, keys [][]byte) error {
-	if err := d.frames.Prepare(ctx, keys); err != nil || d.looseNames {
+	if err := d.frames.Prepare(ctx, keys); err != nil {
 		return err
 	}
 	asked, before := false, uint32(0)
@@ -159,10 +158,7 @@ func (d *keyDecoder) Outdated() bool { return d.unpinned > 0 && len(d.origins) >
 // Decode implements recordkey.Decoder.
 func (d *keyDecoder) Decode(key []byte) (v codecs.Value, ambiguous bool) {
 	id, _, framed := codecs.CutConfluent(key)
-	origin, binary := ownKey, len(key) == 8 || len(key) == 16 // a long or a UUID
-	if !d.looseNames {
-		origin = d.origins[id]
-	}
+	origin, binary := d.origins[id], len(key) == 8 || len(key) == 16 // a long or a UUID
 	if !framed || origin == unregistered || origin == valueOnly && binary {
 		return v, false
 	}

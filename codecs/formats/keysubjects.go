@@ -91,8 +91,8 @@ type pinnedKeys struct {
 	own      []int // the IDs of "{topic}-key" in subjects, oldest first
 }
 
-func (p *pinnedKeys) KeyDecoder(looseNames bool) recordkey.Decoder {
-	d := p.library.newKeyDecoder(p.topic, looseNames)
+func (p *pinnedKeys) KeyDecoder() recordkey.Decoder {
+	d := p.library.newKeyDecoder(p.topic)
 	d.pinned = p
 	return d
 }

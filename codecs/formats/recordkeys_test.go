@@ -46,8 +46,8 @@ func keyFormat(t *testing.T, r *formatstest.Registry, stored bool) recordkey.For
 }
 
 // keyNamer returns a function that gives the name of a key.
-func keyNamer(t *testing.T, keys recordkey.Format, looseNames bool) func(key string) string {
-	reader := recordkey.NewReader(keys, looseNames)
+func keyNamer(t *testing.T, keys recordkey.Format) func(key string) string {
+	reader := recordkey.NewReader(keys)
 	return func(key string) string {
 		if err := reader.Prepare(t.Context(), [][]byte{[]byte(key)}); err != nil {
 			t.Fatal(err)
@@ -118,9 +118,9 @@ func TestDifferentKeysHaveDifferentNames(t *testing.T) {
 	r, seed := formatstest.New(), testenv.Seed(t)
 	source := rand.NewPCG(seed, 0)
 	for producer, next := range keyProducers(r, rand.New(source)) {
-		collision := func(stored, looseNames bool) string {
+		collision := func(stored bool) string {
 			source.Seed(seed, 0)
-			nameOf, keys := keyNamer(t, keyFormat(t, r, stored), looseNames), map[string]string{}
+			nameOf, keys := keyNamer(t, keyFormat(t, r, stored)), map[string]string{}
 			for range testenv.Count(2000, 20_000) {
 				key := next()
 				name := nameOf(key)
@@ -131,11 +131,8 @@ func TestDifferentKeysHaveDifferentNames(t *testing.T) {
 			}
 			return ""
 		}
-		if found := collision(false, false) + collision(true, false); found != "" {
+		if found := collision(false) + collision(true); found != "" {
 			t.Errorf("%s: %s", producer, found)
-		}
-		if collision(true, true) == "" {
-			t.Errorf("%s: stored tables no longer have the names of release 0.6", producer)
 		}
 	}
 }
@@ -150,7 +147,7 @@ func TestSpellingsOfAKeyShareItsName(t *testing.T) {
 	named1, named2 := r.Put("N", "AVRO", keySchema("N", `"int"`)), r.Put("N", "AVRO", keySchema("N", `"long"`))
 	micros := keySchema("Key", `{"type":"long","logicalType":"timestamp-micros"}`)
 	micros1, micros2 := r.Put("t-key", "AVRO", micros), r.Put("t-key", "AVRO", micros+" ")
-	nameOf := keyNamer(t, keyFormat(t, r, false), false)
+	nameOf := keyNamer(t, keyFormat(t, r, false))
 	for range 500 {
 		id := 1 + random.Int64N(1<<random.IntN(31))
 		n, text := zigzagText(id), fmt.Sprintf(`{"id": %d}`, id)
@@ -210,7 +207,7 @@ func TestNamesOfKeysOutliveChangesOfSubjects(t *testing.T) {
 			format := keyFormat(t, r, true)
 			r.Put(first, "AVRO", keySchema("Key", `"long"`))
 			names := func() []string {
-				nameOf, long := keyNamer(t, format, false), zigzagText(10_000)
+				nameOf, long := keyNamer(t, format), zigzagText(10_000)
 				return []string{
 					nameOf(framedKey(1, "\x02")), nameOf(framedKey(2, "\x02")),
 					nameOf(framedKey(1, long)), nameOf(framedKey(2, long)), nameOf(framedKey(3, long)),
@@ -234,7 +231,7 @@ func TestNamesOfKeysOutliveChangesOfSubjects(t *testing.T) {
 func TestKeysOfAMirroredTopicEvolve(t *testing.T) {
 	r := formatstest.New()
 	r.Share("t-key", r.Put("u-key", "AVRO", keySchema("Key", `"int"`)))
-	nameOf := keyNamer(t, keyFormat(t, r, true), false)
+	nameOf := keyNamer(t, keyFormat(t, r, true))
 	for id := range r.Put("u-key", "AVRO", keySchema("Key", `"long"`)) {
 		if got := nameOf(framedKey(id+1, zigzagText(10_000))); got != `{"id":10000}` {
 			t.Errorf("version %d gives %q", id+1, got)
@@ -283,7 +280,7 @@ func TestPinnedKeysAndPresentSubjects(t *testing.T) {
 			r.Share("t-key", 1)
 			r.Share("t-key", 2)
 		}
-		reader := recordkey.NewReader(format, false)
+		reader := recordkey.NewReader(format)
 		values, err := reader.Values(t.Context(), keys)
 		if err != nil || (values[0].Kind == codecs.Object) != areKeys || reader.Outdated() != areKeys {
 			t.Errorf("registered for keys: %t; got %v, %v, outdated %t", areKeys, values, err, reader.Outdated())

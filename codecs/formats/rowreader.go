@@ -25,7 +25,7 @@ type RowReader struct {
 // latest schema of the subject "{topic}-value", or are JSON while there is none.
 func (l *Library) RowReader(ctx context.Context, topic string, bare *Codec) (*RowReader, error) {
 	r := &RowReader{library: l, topic: topic, follows: bare == nil}
-	r.keys = l.newKeyDecoder(topic, false)
+	r.keys = l.newKeyDecoder(topic)
 	if bare != nil {
 		r.setBare(bare)
 		return r, nil

@@ -12,11 +12,11 @@ import (
 
 // The name of a key is its identity in a table. Spellings of one value share a name, and all other keys have different
 // ones. Where decoding loses information, the name falls back to the stored bytes. Tables store names, so a change
-// needs a new rule in queries/legacy.
+// has to raise the revision of queries over tables.
 
 // AppendName appends the name of the key. A key without structure is its own name, so 1 and 01 are different keys.
 func (k Key) AppendName(dst []byte) []byte {
-	if k.form <= plain || k.reader == nil || k.reader.looseNames {
+	if k.form <= plain || k.reader == nil {
 		return AppendName(dst, k.value)
 	}
 	if k.ambiguous {

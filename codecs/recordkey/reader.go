@@ -10,8 +10,8 @@ import (
 
 // Format knows the registered schemas that the keys of a topic may have. It is safe for concurrent use.
 type Format interface {
-	// KeyDecoder returns a new decoder. With looseNames it takes the ID of any schema for a frame, and qualifies no name.
-	KeyDecoder(looseNames bool) Decoder
+	// KeyDecoder returns a new decoder.
+	KeyDecoder() Decoder
 	// KeyType returns the type of the newest version of the subject "{topic}-key", nil if there is none.
 	KeyType() (*codecs.Type, error)
 	// KeySubjects returns the present "{topic}-key". If that does not exist and recordNames is set, it returns the
@@ -45,17 +45,15 @@ type Decoder interface {
 
 // Reader reads keys of any format. It is not safe for concurrent use, and neither are the keys that it returns.
 type Reader struct {
-	decoder    Decoder // nil = all keys are text
-	looseNames bool
-	values     []codecs.Value
+	decoder Decoder // nil = all keys are text
+	values  []codecs.Value
 }
 
-// NewReader returns a Reader for a format, which may be nil. looseNames names keys by their values alone, so that some
-// different keys are equal.
-func NewReader(format Format, looseNames bool) *Reader {
-	r := &Reader{looseNames: looseNames}
+// NewReader returns a Reader for a format, which may be nil.
+func NewReader(format Format) *Reader {
+	r := &Reader{}
 	if format != nil {
-		r.decoder = format.KeyDecoder(looseNames)
+		r.decoder = format.KeyDecoder()
 	}
 	return r
 }

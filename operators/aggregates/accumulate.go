@@ -34,8 +34,6 @@ type Spec struct {
 	// OfKey is 1 + the index of the group key that the result is written in place of, unless it is null. Such aggregates
 	// follow all others, which have 0.
 	OfKey int
-	// ShortQuotient computes an average of decimals with decimal.Number.ShortQuo.
-	ShortQuotient bool
 
 	placement
 	results []int // the numbers of the results that it gives; nil = its index among the specs
@@ -99,9 +97,8 @@ type accumulator struct {
 	family   []int // the later aggregates whose values are queued with its own, see deferred.go
 	inFamily bool  // it is one of those of another aggregate
 
-	convert       func(codecs.Value) (codecs.Value, error) // Spec.Result
-	shortQuotient bool
-	separator     string
+	convert   func(codecs.Value) (codecs.Value, error) // Spec.Result
+	separator string
 
 	ofKey     int                      // Spec.OfKey
 	notations int                      // index of the accumulator for Spec.Notations; 0 if there is none

@@ -74,7 +74,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 		a := accumulator{
 			Function: fn, words: fn.words, bag: fn.bag, at: size.words, bagAt: size.bags, arg: s.Arg, by: s.By, filter: s.Filter,
 			param: s.Param, text: s.Text, hint: s.Hint, typ: s.Type, longest: MaxTextBytes, retracts: table,
-			convert: s.Result, shortQuotient: s.ShortQuotient, ofKey: s.OfKey, separator: s.Separator,
+			convert: s.Result, ofKey: s.OfKey, separator: s.Separator,
 			placement: s.placement, opensEdit: s.edit > l.edit,
 		}
 		l.edit = max(l.edit, s.edit)

@@ -176,9 +176,7 @@ func (s sums) of(a *accumulator, p *Groups, w []uint64) (codecs.Value, error) {
 func (s sums) ofDecimals(a *accumulator, w []uint64, digits string) (codecs.Value, error) {
 	total, _ := decimal.Parse(digits)
 	total = total.Add(decimal.FromBig(signed128(w[1], w[2])))
-	if s.average && a.shortQuotient {
-		total = total.ShortQuo(decimal.FromUint(w[0]))
-	} else if s.average {
+	if s.average {
 		total = total.Quo(decimal.FromUint(w[0]))
 	}
 	if !total.Fits() {

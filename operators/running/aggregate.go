@@ -30,8 +30,6 @@ type Config struct {
 	Output uint64
 	// Hashes is set if a Project with these settings gets the batches, see dataflow.Batch.Written.
 	Hashes *operators.RowHashes
-	// Strict makes every row late that is older than its watermark, also one within an open session.
-	Strict bool
 	// Table is for groups without TTLMs whose rows can be retracted, see dataflow.Batch. A group is removed with its last
 	// row, unless there are no Keys.
 	Table bool
@@ -83,7 +81,6 @@ type shared struct {
 	spaces
 	compute      *operators.Compute
 	ttl          dataflow.Time
-	strict       bool
 	table        bool
 	retracts     bool // rows can be retracted from the aggregates
 	emitsChanges bool
@@ -118,7 +115,7 @@ func New(c Config) (*Aggregate, error) {
 			spaces: spaces{
 				earlier: keyed.NewMultimap(), starts: keyed.NewMultimap(), timers: timers{blocks: keyed.NewMultimap()},
 			},
-			compute: operators.NewCompute(c.Computed), ttl: dataflow.Time(c.TTLMs), strict: c.Strict, table: c.Table,
+			compute: operators.NewCompute(c.Computed), ttl: dataflow.Time(c.TTLMs), table: c.Table,
 			withdraws:    c.isTotal() || c.Changes && (c.Having != nil || c.Table || c.Marks),
 			emitsChanges: c.isTotal() || c.Changes, onlyMarks: c.Marks && c.Having == nil, markedSince: c.MarkedSince,
 			retracts: retracts, limit: maxCacheBytes, transient: c.Transient,

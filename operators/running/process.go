@@ -96,7 +96,7 @@ func (a *Aggregate) addRows(
 		r.retracted = b.Retracted != nil && b.Retracted[row]
 		keys += len(r.key)
 		if o.ttl > 0 {
-			if r.watermark = b.Watermarks[row]; r.t < r.watermark && (o.strict || reason != "" || !o.isWithin(&r)) {
+			if r.watermark = b.Watermarks[row]; r.t < r.watermark && (reason != "" || !o.isWithin(&r)) {
 				out.Late(b, row, r.t, r.t.Plus(int64(o.ttl)))
 				continue
 			}

@@ -33,7 +33,7 @@ type streamRun struct {
 
 func newSessions(t testing.TB, c Config) *sessions.Aggregate {
 	model, err := sessions.New(sessions.Config{GapMs: cmp.Or(c.TTLMs, sessions.MaxGapMs), Keys: []int{0},
-		Aggregates: c.Aggregates, Partitions: c.Partitions, Changes: c.Changes, Strict: c.Strict})
+		Aggregates: c.Aggregates, Partitions: c.Partitions, Changes: c.Changes})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func newSessions(t testing.TB, c Config) *sessions.Aggregate {
 func newStreamRun(t testing.TB, seed uint64, fns ...string) *streamRun {
 	r := rand.New(rand.NewPCG(seed, 1))
 	c := Config{TTLMs: []int64{0, 3, 12, 40}[r.IntN(4)], Aggregates: calls(someFunctions(r, seed, false)...),
-		Partitions: testSources, Changes: r.IntN(3) > 0, Strict: r.IntN(5) == 0, Starts: true}
+		Partitions: testSources, Changes: r.IntN(3) > 0, Starts: true}
 	if r.IntN(2) == 0 {
 		c.Having = oddCount{}
 	}

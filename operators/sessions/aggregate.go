@@ -24,8 +24,6 @@ type Config struct {
 	Having     dataflow.Expr // condition on the grouped row; nil = every row is emitted
 	Partitions int           // number of source partitions, 0 after an exchange
 	Changes    bool          // also emit the current rows of open sessions, see OnChanges
-	// Strict makes every row late that is older than its watermark, also one within an open session.
-	Strict bool
 	// Output identifies what later operators make of the grouped rows. If sessions have spilled with another one,
 	// OnChanges emits them again.
 	Output uint64
@@ -54,7 +52,6 @@ type Aggregate struct {
 	grouping.Grouper
 	gap     int64
 	compute *operators.Compute
-	strict  bool
 	hasKeys bool
 	sources int
 	owners  []*owner        // nil until they get a row
@@ -89,7 +86,7 @@ func New(c Config) (*Aggregate, error) {
 		return nil, err
 	}
 	a := &Aggregate{Grouper: grouping.New(c.Keys, c.Types, list, c.Having), gap: c.GapMs,
-		compute: operators.NewCompute(c.Computed), strict: c.Strict, sources: max(1, c.Partitions),
+		compute: operators.NewCompute(c.Computed), sources: max(1, c.Partitions),
 		hasKeys: len(c.Keys) > 0, owners: make([]*owner, 1)}
 	a.disk.init(c.Output)
 	a.disk.values = aggregates.NewSpilledValues(list)
@@ -146,7 +143,7 @@ func (a *Aggregate) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes,
 		if spilled && reason == "" && len(r.Key(row)) == 0 { // the routes lack a long key
 			a.readBack(o, key)
 		}
-		if t < b.Watermarks[row] && (a.strict || reason != "" || !s.isWithin(hash, key, t, b.Watermarks[row])) {
+		if t < b.Watermarks[row] && (reason != "" || !s.isWithin(hash, key, t, b.Watermarks[row])) {
 			out.Late(b, int(row), t, t.Plus(a.gap))
 			continue
 		}

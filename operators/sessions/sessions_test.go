@@ -42,26 +42,21 @@ func TestSessionLateness(t *testing.T) {
 	} {
 		b := operatortest.Column(make([]codecs.Value, len(c.rows))...)
 		b.Times, b.Watermarks = nil, nil
-		var late, old []int
+		var late []int
 		for i, r := range c.rows {
-			if r.t < r.watermark {
-				old = append(old, i)
-			}
 			b.Columns.Cols[0].Set(i, codecs.IntValue(int64(r.key)))
 			b.Times, b.Watermarks = append(b.Times, r.t), append(b.Watermarks, r.watermark)
 			if r.late {
 				late = append(late, i)
 			}
 		}
-		for strict, want := range map[bool][]int{false: late, true: old} {
-			a, err := New(Config{GapMs: testGap, Keys: []int{0}, Partitions: 1, Strict: strict})
-			if err != nil {
-				t.Fatal(err)
-			}
-			var out operatortest.Collector
-			if err := a.Process(0, b, &out); err != nil || !slices.Equal(out.LateRows, want) {
-				t.Errorf("%s, strict %v: late %v, want %v, %v", c.name, strict, out.LateRows, want, err)
-			}
+		a, err := New(Config{GapMs: testGap, Keys: []int{0}, Partitions: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out operatortest.Collector
+		if err := a.Process(0, b, &out); err != nil || !slices.Equal(out.LateRows, late) {
+			t.Errorf("%s: late %v, want %v, %v", c.name, out.LateRows, late, err)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func newFollower(t *testing.T, key, partitions int, random *rand.Rand) *follower
 	paths = append(paths, debezium.Op, codecs.NewPath(debezium.Before, paths[key].Steps()[0]))
 	envelopes := func(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) { return jsoncodec.New(paths), nil }
 	rows := func(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
-		return debezium.New(paths, envelopes), nil
+		return debezium.New(paths, debezium.Options{}, envelopes), nil
 	}
 	c := Config{
 		Records: Records{Paths: paths, Op: 3, Rows: rows, Envelopes: envelopes},

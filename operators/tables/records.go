@@ -30,7 +30,6 @@ type Records struct {
 	// result is the same decoder if it has to be prepared.
 	Rows, Envelopes func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder)
 	KeyFormat       recordkey.Format // nil = there are no schemas
-	LooseKeyNames   bool             // see recordkey.NewReader
 }
 
 // kind is what a record does to a table.
@@ -66,7 +65,7 @@ type sideDecoder struct {
 
 func newReader(of *Records) *reader {
 	return &reader{
-		Records: of, keys: recordkey.NewReader(of.KeyFormat, of.LooseKeyNames),
+		Records: of, keys: recordkey.NewReader(of.KeyFormat),
 		onlyColumns: !slices.ContainsFunc(of.Paths, func(p codecs.Path) bool {
 			return !debezium.IsOwn(p) && (len(p.Steps()) != 1 || p.Steps()[0].Member == "payload")
 		}),

@@ -29,7 +29,7 @@ func shapes() []shape {
 		c.Paths = append(c.Paths, debezium.Op, codecs.NewPath(debezium.Before, id.Steps()[0]))
 		c.Op, c.Before, c.Width = 2, []int{3}, 4
 		c.Rows = func(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
-			return debezium.New(paths, c.Envelopes), nil
+			return debezium.New(paths, debezium.Options{}, c.Envelopes), nil
 		}
 	}
 	return []shape{

@@ -8,7 +8,6 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/legacy"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
@@ -73,7 +72,7 @@ func TestSemiAndAntiJoins(t *testing.T) {
 	}
 }
 
-// TestHotKeyOfASemiJoin: a new right row does not write the left rows again, unless release 0.4 may run the query.
+// TestHotKeyOfASemiJoin: a new right row does not write the left rows again.
 func TestHotKeyOfASemiJoin(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -83,30 +82,28 @@ func TestHotKeyOfASemiJoin(t *testing.T) {
 	for i := range rows {
 		rows[i] = fmt.Sprintf(`{"id":%d,"k":1,"t":%[1]d}`, i)
 	}
-	for _, isLinear := range []bool{true, false} {
-		topics, written := querytest.Bus(t, rows), 0
-		names := plan.Names{Topics: topics, Semantics: plan.Semantics{Rules: legacy.Rules{}.WithExactKeys(isLinear), FixedKeys: true}}
-		p, _, problems := names.Compile(t.Context(), []byte(semiSources.Replace(query)))
-		if len(problems) > 0 {
-			t.Fatal(problems)
-		}
-		topics.Watch(func(txn bus.Txn) {
-			for _, a := range txn.Appends {
-				if a.Topic == output.Keyed.Topic("q1") {
-					written += len(a.Block.Bytes)
-				}
+	topics, written := querytest.Bus(t, rows), 0
+	names := plan.Names{Topics: topics}
+	p, _, problems := names.Compile(t.Context(), []byte(semiSources.Replace(query)))
+	if len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	topics.Watch(func(txn bus.Txn) {
+		for _, a := range txn.Appends {
+			if a.Topic == output.Keyed.Topic("q1") {
+				written += len(a.Block.Bytes)
 			}
-		})
-		if err := NewJob(trialConfig(topics, p, Options{BatchRows: 50, EpochBytes: 1000, FixedEpochs: true})).Run(t.Context()); err != nil {
-			t.Fatal(err)
 		}
-		got, err := querytest.Collect(topics, output.Results.Topic("q1"))
-		if err != nil || len(got) != len(rows)-1 {
-			t.Fatalf("%d rows, %v", len(got), err)
-		}
-		if written < 1000*len(rows) != isLinear {
-			t.Errorf("exact keys %t: %d bytes of state for %d rows", isLinear, written, len(rows))
-		}
+	})
+	if err := NewJob(trialConfig(topics, p, Options{BatchRows: 50, EpochBytes: 1000, FixedEpochs: true})).Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	got, err := querytest.Collect(topics, output.Results.Topic("q1"))
+	if err != nil || len(got) != len(rows)-1 {
+		t.Fatalf("%d rows, %v", len(got), err)
+	}
+	if written >= 1000*len(rows) {
+		t.Errorf("%d bytes of state for %d rows", written, len(rows))
 	}
 }
 

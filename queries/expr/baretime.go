@@ -14,10 +14,9 @@ var (
 
 func isTime(path codecs.Path) bool { return path.Equal(appendTime) || path.Equal(produceTime) }
 
-// In a record without such a field, produce_time is produce_time(), or null with legacy.Rules.NullProduceTime.
-// A new query may come from a program that expects either. It gets produce_time(), unless it tests whether the name is
-// null: produce_time() never is, so such a query expects a field that may be missing. The append time is then not used
-// in its place.
+// In a record without such a field, produce_time is produce_time(), unless the query tests whether the name is null:
+// produce_time() never is, so such a query expects a field that may be missing. The append time is then not used in its
+// place.
 
 // ownTime reports whether records may have a field at a path for which isTime holds, and returns its kinds.
 func (f *Fields) ownTime(path codecs.Path) (kinds Kinds, possible bool) {
@@ -52,7 +51,7 @@ func (f *Fields) NoteNullTests(e *Expr) {
 
 // NoteNullTest has to be called for each field of these records of which an expression tests whether it is null.
 func (f *Fields) NoteNullTest(path codecs.Path) {
-	if f.Legacy.IgnoresNullTests || !path.Equal(produceTime) {
+	if !path.Equal(produceTime) {
 		return
 	}
 	f.timeTested = true

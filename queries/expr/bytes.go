@@ -50,17 +50,15 @@ func (e *Expr) comparedWith(other *Expr) *Expr {
 	return e
 }
 
-// comparison is newComparison for operands that may be bytes.
-func (w *walker) comparison(op opcode, a, b *Expr) (*Expr, error) {
-	if !w.scope.Keeps().Base64Bytes {
-		a, b = ComparableBytes(a, b)
-	}
+// compareValues is newComparison for operands that may be bytes.
+func compareValues(op opcode, a, b *Expr) (*Expr, error) {
+	a, b = ComparableBytes(a, b)
 	return newComparison(op, a, b)
 }
 
 // membership returns the unchecked operation x in array.
-func (w *walker) membership(x, array *Expr) *Expr {
-	if !w.scope.Keeps().Base64Bytes && x.hasBytes() && isBytes(array.Type().Items) {
+func membership(x, array *Expr) *Expr {
+	if x.hasBytes() && isBytes(array.Type().Items) {
 		return &Expr{op: opWithin, args: []*Expr{x.restoreBytes(), array}, convert: functions.RestoreBytes}
 	}
 	return &Expr{op: opWithin, args: []*Expr{x, array}}

@@ -5,7 +5,6 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/legacy"
 )
 
 // bytesScope has one column with the bytes of an element.
@@ -17,16 +16,16 @@ func (bytesScope) Type(codecs.Path) Type {
 	return Type{Of: codecs.ScalarType(codecs.Kinds(codecs.Bytes)), Kinds: KindAny}
 }
 
-func TestResultsInQueriesOf06(t *testing.T) {
+func TestBytesAndDecimalsInContainers(t *testing.T) {
 	for text, want := range map[string]string{
 		"md5(e)":                                `"900150983cd24fb0d6963f7d28e17f72"`,
-		"toHex(e)":                              `"59574a6a"`,
-		"e == bytes('abc')":                     "false",
+		"toHex(e)":                              `"616263"`,
+		"e == bytes('abc')":                     "true",
 		"get({d: decimal('0.10')}, 'd') * 3":    "0.30000000000000004",
 		"merge({d: decimal('0.10')}, {}).d * 3": "0.30000000000000004",
 		"values({d: decimal('0.10')})":          "[0.10]",
 	} {
-		e, err := Parse(text, bytesScope{Settings{Legacy: legacy.Rules{Base64Bytes: true}}})
+		e, err := Parse(text, bytesScope{})
 		if err != nil {
 			t.Fatal(err)
 		}

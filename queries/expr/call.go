@@ -27,10 +27,6 @@ func (w *walker) callOf(n ast.Node) *Expr {
 	if f == nil {
 		return w.fail(n, "%s() is not available%s", name, functionHint(name, w.scope.IsOfPattern()))
 	}
-	if f.LegacyEval != nil && f.LegacyIf(w.scope.Keeps()) {
-		earlier := *f
-		earlier.Eval, f = f.LegacyEval, &earlier
-	}
 	switch name {
 	case "has":
 		return w.has(n, args)
@@ -80,7 +76,7 @@ func (w *walker) call(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 	if w.failure != nil {
 		return e
 	}
-	if len(args) == 1 && f.Arg(0).IsBinary && (f.AlwaysBytes || !w.scope.Keeps().Base64Bytes) {
+	if len(args) == 1 && f.Arg(0).IsBinary {
 		e.args[0] = e.args[0].restoreBytes()
 	}
 	if prepare, ok := f.Eval.(functions.Prepare); ok {
@@ -91,7 +87,7 @@ func (w *walker) call(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 
 // prepare converts a call of a function that takes literals.
 func (w *walker) prepare(n ast.Node, args []ast.Node, e *Expr, prepare functions.Prepare) *Expr {
-	call := functions.Call{Args: make([]codecs.Value, len(args)), Rules: w.scope.Zones(), Legacy: w.scope.Keeps(),
+	call := functions.Call{Args: make([]codecs.Value, len(args)), Rules: w.scope.Zones(),
 		Warn: func(text string) { e.warnings = append(e.warnings, text) }}
 	for i, a := range e.args {
 		switch takes := e.call.Arg(i); {
@@ -141,7 +137,7 @@ func (w *walker) null(n ast.Node, name string, args []ast.Node) *Expr {
 		if name == "nullif" {
 			// The first argument occurs twice. It is walked twice too, so that its parts count twice towards maxNodes.
 			result, equal := w.walk(args[i]), (*Expr)(nil)
-			if equal, err = w.comparison(opEq, a, last); err == nil {
+			if equal, err = compareValues(opEq, a, last); err == nil {
 				e = &Expr{op: opIf, args: []*Expr{equal, literal(codecs.NullValue()), result}}
 			}
 		}

@@ -75,8 +75,7 @@ func (f *Fields) checkChange(path codecs.Path) error {
 			field := FieldText(codecs.NewPath(path.Steps()[:i]...))
 			return fmt.Errorf("%s() belongs to a record, not to the field %s", name, field)
 		case f.Envelope == nil:
-			return fmt.Errorf(`%s() reads a change from Debezium: the source needs "envelope": "debezium", and a query `+
-				`that release 0.3 stored needs state=replace`, name)
+			return fmt.Errorf(`%s() reads a change from Debezium: the source needs "envelope": "debezium"`, name)
 		case f.Envelope.OfSource:
 			return fmt.Errorf(`%s() reads a change from Debezium: the records of a source have only the new row, and `+
 				`header("op") and header("commit_time")`, name)

@@ -144,19 +144,6 @@ func (e *Expr) WithColumns(place func(column int) int) *Expr {
 	return &moved
 }
 
-// DividesDecimals reports whether the expression, which may be nil, has a quotient that is known to be of decimals.
-func (e *Expr) DividesDecimals() (divides bool) {
-	e.visit(func(part *Expr) {
-		divides = divides || part.op == opDiv && slices.ContainsFunc(part.args, (*Expr).HasDecimals)
-	})
-	return divides
-}
-
-// HasDecimals reports whether e, which may be nil, may be a decimal by its type or by the types in an envelope.
-func (e *Expr) HasDecimals() bool {
-	return e != nil && e.kinds&KindDecimal != 0 && (e.changes != nil || e.Type().HasDecimals())
-}
-
 // at adds the failed part of the expression to an error, unless that is nil. Only the innermost part is named.
 func (e *Expr) at(err error) error {
 	if err == nil {
@@ -266,9 +253,6 @@ func compileArithmetic(e *Expr) valueFunc {
 		return compileApplied(e)
 	}
 	op, x, y := functions.Operator(e.op-opAdd), compileValue(e.args[0]), compileValue(e.args[1])
-	if e.op == opDiv && e.short {
-		op = functions.ShortDiv
-	}
 	adapts := e.op == opAdd && e.changes != nil
 	general := func(b *dataflow.Batch, row int) (codecs.Value, error) {
 		v, err := x(b, row)

@@ -13,10 +13,10 @@ func Column(column int, name string, kinds Kinds) *Expr {
 // Literal returns the expression with a constant value.
 func Literal(v codecs.Value) *Expr { return literal(v) }
 
-// Member is like Column for a column of a scope whose type is known.
-func Member(s Scope, column int, name string, t Type) *Expr {
+// Member is like Column for a column whose type is known.
+func Member(column int, name string, t Type) *Expr {
 	e := Column(column, name, t.Kinds)
-	e.declare(s, t)
+	e.declare(t)
 	return e
 }
 

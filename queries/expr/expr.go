@@ -51,14 +51,12 @@ type Expr struct {
 	// of is the type of a field in its scope, and of a result that times.go has typed; otherwise nil.
 	of *codecs.Type
 	// declared means that operations may be chosen by that type. It is not set for values in an envelope, whose types
-	// may change with each record, nor in the queries of release 0.4.
+	// may change with each record.
 	declared  bool
 	zone      *time.Location                  // nil unless it is declared, and from a table or a Parquet file
 	convert   func(codecs.Value) codecs.Value // opConvert; opIn, opWithin: for the elements, nil = none
 	apply     applyFunc                       // arithmetic with times; nil for that of numbers and texts
-	short     bool                            // opDiv: see functions.ShortDiv
 	ofPattern bool                            // opEach: see Settings.OfPattern
-	untyped   bool                            // opField: of a table, with legacy.Rules.UntypedTimes
 }
 
 // opcode is the operation of an Expr.
@@ -137,7 +135,7 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 	}
 	e.changes = t.Changes
 	if op == opField {
-		e.declare(s, t)
+		e.declare(t)
 	}
 	if steps := path.Steps(); len(steps) > 0 && steps[0] == elementStep {
 		e.name = elementText(codecs.NewPath(steps[1:]...))
@@ -151,10 +149,9 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 }
 
 // declare sets the type of a field.
-func (e *Expr) declare(s Scope, t Type) {
-	c, untyped := t.Changes, s.Keeps().UntypedTimes
-	e.of, e.declared = t.Of, !untyped && (c == nil || c.OfTables)
-	e.untyped = untyped && c != nil && c.OfTables
+func (e *Expr) declare(t Type) {
+	c := t.Changes
+	e.of, e.declared = t.Of, c == nil || c.OfTables
 	switch one := cmp.Or(t.Of.Items, t.Of); {
 	case !e.declared:
 	case c != nil:

@@ -192,8 +192,6 @@ func (e *Expr) numberHint() string {
 		return functions.TextHint(e.value)
 	case e.asOperand().isInterval():
 		return fmt.Sprintf("; epoch_ms(%s) is the length of the interval in milliseconds", e)
-	case e.op == opField && e.untyped && temporal.Is(e.of.Logical) && !temporal.HasDate(e.of.Logical):
-		return fmt.Sprintf("; %s is a text in release 0.4, and gets its type in a query that is created or rebuilt", e)
 	case e.op == opField:
 		return fmt.Sprintf("; epoch_ms(%s) converts a time to milliseconds, and decimal(%[1]s) converts digits to a number",
 			e)

@@ -114,8 +114,8 @@ func (f *Fields) meta(path codecs.Path) (col int, err error) {
 	default:
 		if kinds, possible := f.ownTime(path); possible {
 			m.Field, err = f.field(path)
-			if err != nil || kinds != KindAny || f.Legacy.NullProduceTime && path.Equal(produceTime) {
-				return m.Field, err // the schema has a field of that name, or the name has no other meaning
+			if err != nil || kinds != KindAny {
+				return m.Field, err // the schema has a field of that name
 			}
 		}
 		m.Of, m.Bare = f.bareTime(path, m.Field >= 0), true

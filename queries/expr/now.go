@@ -103,7 +103,7 @@ func (w *walker) bound(n *ast.BinaryNode, op opcode) *Expr {
 		}
 		prepare := functions.Named("epoch_ms").Eval.(functions.Prepare)
 		read, err := prepare(functions.Call{Zone: zoneOf(part.node, w.scope)})
-		if err == nil && a.op == opLiteral && (w.scope.Keeps().UntypedTimes || !a.isIntervalLiteral()) {
+		if err == nil && a.op == opLiteral && !a.isIntervalLiteral() {
 			_, err = milliseconds(dataflow.Foldable(foldWork), a.value, read)
 		}
 		if err != nil {

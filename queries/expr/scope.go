@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"leat/codecs"
-	"leat/queries/legacy"
 )
 
 // Scope resolves the names in an expression.
@@ -17,7 +16,6 @@ type Scope interface {
 
 	// Settings implements the remaining methods.
 	Zones() codecs.ZoneRules
-	Keeps() legacy.Rules
 	IsOfPattern() bool
 }
 
@@ -45,17 +43,13 @@ func (t Type) OrNull() Type {
 
 // Settings are the same for all expressions of a query.
 type Settings struct {
-	Rules  codecs.ZoneRules // of the time zones that expressions name; nil for the current ones
-	Legacy legacy.Rules
+	Rules codecs.ZoneRules // of the time zones that expressions name; nil for the current ones
 	// OfPattern means that the query has a pattern, so its aggregates are the "values" of steps. It only changes advice.
 	OfPattern bool
 }
 
 // Zones returns Rules.
 func (s Settings) Zones() codecs.ZoneRules { return s.Rules }
-
-// Keeps returns Legacy.
-func (s Settings) Keeps() legacy.Rules { return s.Legacy }
 
 // IsOfPattern returns OfPattern.
 func (s Settings) IsOfPattern() bool { return s.OfPattern }

@@ -5,7 +5,6 @@ import (
 
 	"leat/codecs"
 	"leat/operators/aggregates"
-	"leat/queries/legacy"
 )
 
 // The tests in tests/queries have the operations on the times of sources.
@@ -20,19 +19,17 @@ func TestIntervalsOfFiles(t *testing.T) {
 		column("at", codecs.LogicalLocalTimestamp), column("span", codecs.LogicalInterval),
 	}}}
 	r := row{"at": codecs.StringValue("2026-01-31T09:00:00.250"), "span": codecs.StringValue("P1M10DT3.000S")}
-	for text, want := range map[string][2]string{
-		`at + span`:     {`"2026-03-10T09:00:03.250000Z"`, `"2026-01-31T09:00:00.250P1M10DT3.000S"`},
-		`span > "PT2H"`: {`true`, `false`},
+	for text, want := range map[string]string{
+		`at + span`:     `"2026-03-10T09:00:03.250000Z"`,
+		`span > "PT2H"`: `true`,
 	} {
-		for i, as04 := range []bool{false, true} {
-			names := &Fields{Format: format, Settings: Settings{Legacy: legacy.Rules{UntypedTimes: as04, ShortQuotients: as04}}}
-			e, err := Parse(text, names)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if v, err := e.Value().Eval(batchOf(names.Paths, r), 0); string(codecs.AppendJSON(nil, v)) != want[i] {
-				t.Errorf("%s is %v, error %v, want %s", text, v, err, want[i])
-			}
+		names := &Fields{Format: format}
+		e, err := Parse(text, names)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if v, err := e.Value().Eval(batchOf(names.Paths, r), 0); string(codecs.AppendJSON(nil, v)) != want {
+			t.Errorf("%s is %v, error %v, want %s", text, v, err, want)
 		}
 	}
 }
@@ -106,30 +103,47 @@ func TestTimesOfFiles(t *testing.T) {
 // TestSmallAverage: an average of decimals has the digits of a quotient.
 func TestSmallAverage(t *testing.T) {
 	t.Parallel()
-	for shortQuotient, want := range map[bool]string{false: "0.0333333", true: "0.033333"} {
-		names := &Fields{}
-		a, err := ParseAggregate("avg(decimal(x))", names)
+	const want = "0.0333333"
+	names := &Fields{}
+	a, err := ParseAggregate("avg(decimal(x))", names)
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := aggregates.Compile([]aggregates.Spec{a.Spec()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	groups, in := list.NewGroups(), list.NewOperands()
+	slot := groups.Find(0, nil)
+	for i := range 30 {
+		b := batchOf(names.Paths, row{"x": codecs.IntValue(int64(i / 29))})
+		b.Times = append(b.Times, 0)
+		if reason := list.Evaluate(in, b, 0); reason != "" {
+			t.Fatal(reason)
+		}
+		list.Add(groups, slot, in)
+	}
+	if v, err := list.Result(0, []aggregates.Partial{groups.Partial(slot, 0)}); v.Str != want {
+		t.Errorf("the average is %v, error %v, want %s", v, err, want)
+	}
+}
+
+// TestWordsAndPatterns has the cases in which other languages disagree about initcap and time patterns.
+func TestWordsAndPatterns(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		`initcap("the baker's user_name")`:      `"The Baker's User_name"`,
+		`format_time(0, "[HH:mm]")`:             `"00:00"`,
+		`year(parse_time("85", "yy", "UTC"))`:   "2085",
+		`parse_time("08:30", "HH:mm", "UTC")`:   "30600000",
+		`format_time(0, "X", "Asia/Kathmandu")`: `"+0530"`,
+	} {
+		e, err := Parse(text, &Fields{})
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("%s: %v", text, err)
 		}
-		spec := a.Spec()
-		spec.ShortQuotient = shortQuotient
-		list, err := aggregates.Compile([]aggregates.Spec{spec})
-		if err != nil {
-			t.Fatal(err)
-		}
-		groups, in := list.NewGroups(), list.NewOperands()
-		slot := groups.Find(0, nil)
-		for i := range 30 {
-			b := batchOf(names.Paths, row{"x": codecs.IntValue(int64(i / 29))})
-			b.Times = append(b.Times, 0)
-			if reason := list.Evaluate(in, b, 0); reason != "" {
-				t.Fatal(reason)
-			}
-			list.Add(groups, slot, in)
-		}
-		if v, err := list.Result(0, []aggregates.Partial{groups.Partial(slot, 0)}); v.Str != want {
-			t.Errorf("the average is %v, error %v, want %s", v, err, want)
+		if got := string(codecs.AppendJSON(nil, e.value)); got != want {
+			t.Errorf("%s is %s, want %s", text, got, want)
 		}
 	}
 }

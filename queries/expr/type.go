@@ -12,8 +12,8 @@ import (
 // fields. Operations on times are chosen by it, and sinks derive their schemas from it.
 //
 // The kinds of an expression are a separate and coarser estimate, by which it is refused and its filters are pushed
-// down. They must stay what they are in release 0.4: with the exact types, such as those of the elements of arrays,
-// specs that it accepts would be refused.
+// down. They must not become more precise: with the exact types, such as those of the elements of arrays, valid stored
+// specs would be refused.
 
 // Type returns the type of the expression's value as far as it is known.
 func (e *Expr) Type() *codecs.Type { return e.infer(ownType).of }

@@ -298,9 +298,9 @@ func (w *walker) binary(n *ast.BinaryNode) *Expr {
 	var e *Expr
 	var err error
 	if op >= opEq && op <= opGe {
-		e, err = w.comparison(op, a, b)
+		e, err = compareValues(op, a, b)
 	} else {
-		e, err = newOperation(&Expr{op: op, args: []*Expr{a, b}, short: w.scope.Keeps().ShortQuotients})
+		e, err = newOperation(&Expr{op: op, args: []*Expr{a, b}})
 	}
 	return w.made(n, e, err)
 }
@@ -357,7 +357,7 @@ func (w *walker) in(n *ast.BinaryNode) *Expr {
 	}
 	if !literals {
 		made := w.operation(array, &Expr{op: opCall, call: functions.Array, args: elements})
-		return w.operation(n, w.membership(x, made))
+		return w.operation(n, membership(x, made))
 	}
 	e, err := newIn(x, list)
 	return w.made(n, e, err)
@@ -373,7 +373,7 @@ func (w *walker) within(n *ast.BinaryNode) *Expr {
 		return w.fail(n.Right, `in needs a list of literals, like ["JFK", "EWR"], or an array, not %s%s`, array.kinds,
 			containsHint(array.kinds))
 	}
-	return w.operation(n, w.membership(x, array))
+	return w.operation(n, membership(x, array))
 }
 
 func (w *walker) matches(n *ast.BinaryNode) *Expr {

@@ -30,7 +30,7 @@ func NameBesideMarks(name string, withKey bool) string {
 
 // Marked returns a record of the result log as a row with the marks after its members. Only operators.WithdrawnMember
 // follows them, because readers expect it at the end. A row that is not an object becomes the field "value".
-func Marked(key, row []byte, offset log.Offset, lossy bool) []byte {
+func Marked(key, row []byte, offset log.Offset) []byte {
 	dst := append(make([]byte, 0, len(row)+64), '{')
 	add := func(name string, value []byte) {
 		dst = append(append(append(codecs.AppendJSONString(dst, name), ':'), value...), ',')
@@ -53,7 +53,7 @@ func Marked(key, row []byte, offset log.Offset, lossy bool) []byte {
 	}
 	add(OperationMember, []byte(operation))
 	add(OffsetMember, strconv.AppendInt(nil, int64(offset), 10))
-	add(KeyMember, codecs.AppendJSONText(nil, AppendKeyText(nil, key, lossy)))
+	add(KeyMember, codecs.AppendJSONText(nil, AppendKeyText(nil, key, false)))
 	if withdrawn != nil {
 		add(operators.WithdrawnMember, withdrawn)
 	}
@@ -62,7 +62,8 @@ func Marked(key, row []byte, offset log.Offset, lossy bool) []byte {
 }
 
 // AppendKeyText appends the text of KeyMember for the key of a result: a JSON array with the start of its window, if it
-// has one, and the values of its group.
+// has one, and the values of its group. Invalid UTF-8 is written in hexadecimal, or with lossy as U+FFFD, which only
+// continues files that have it so.
 func AppendKeyText(dst, key []byte, lossy bool) []byte {
 	dst = append(dst, '[')
 	empty := len(dst)
@@ -78,16 +79,10 @@ func AppendKeyText(dst, key []byte, lossy bool) []byte {
 		if len(dst) > empty {
 			dst = append(dst, ',')
 		}
-		dst, rest = AppendKeyValue(dst, v, lossy), after
+		if !lossy {
+			v = recordkey.Printable(v)
+		}
+		dst, rest = codecs.AppendJSON(dst, v), after
 	}
 	return append(dst, ']')
-}
-
-// AppendKeyValue appends a part of the key of a result as JSON. lossy writes U+FFFD for invalid UTF-8, see
-// legacy.Rules.LossyKeyText.
-func AppendKeyValue(dst []byte, v codecs.Value, lossy bool) []byte {
-	if !lossy {
-		v = recordkey.Printable(v)
-	}
-	return codecs.AppendJSON(dst, v)
 }

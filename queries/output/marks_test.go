@@ -20,7 +20,7 @@ func TestMarked(t *testing.T) {
 		{upsert, `5`, `{"value":5,"_op":"upsert","_offset":3,"_key":"[7]"}`},
 		{withdrawal, `{"id":7,"withdrawn":true}`, `{"id":7,"_op":"delete","_offset":3,"_key":"[7]","withdrawn":true}`},
 	} {
-		if got := string(Marked(c.key, []byte(c.row), 3, false)); got != c.want {
+		if got := string(Marked(c.key, []byte(c.row), 3)); got != c.want {
 			t.Errorf("%s gives %s, want %s", c.row, got, c.want)
 		}
 	}

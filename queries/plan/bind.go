@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"leat/codecs"
-	"leat/queries/expr"
 	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/plan/sinkbind"
 	"leat/queries/sink"
@@ -29,7 +28,7 @@ func (n Names) bindSources(ctx context.Context, q *Query) *sourcebind.Binding {
 	return sourcebind.Bind(ctx, sourcebind.Config{
 		Topics: n.Topics, Formats: n.Formats, Records: n.Records, History: n.History, Tables: n.Tables,
 		PresentRows: n.PresentRows, Pins: n.Pins, SchemasOf: n.SchemasOf, PresentTypes: n.PresentTypes,
-		Existing: n.Existing, Settings: expr.Settings{Legacy: n.Rules}, KeySchemas: n.KeySchemas, KeySubjects: n.KeySubjects,
+		Existing: n.Existing, PlainProtobuf: n.PlainProtobuf, KeySchemas: n.KeySchemas, KeySubjects: n.KeySubjects,
 		Details: sinkbind.DetailUse(n.SinkKinds, q, n.Details), UnpackAny: n.unpacksAny, MasksResults: n.masksResults,
 		NamedFields:    sync.OnceValue(func() map[string][]codecs.Path { return n.namedFields(ctx, q) }),
 		DescribesTable: n.describesTable, Request: n.request, AllVersions: n.AllVersions, Added: n.Places.isAdded,
@@ -39,7 +38,7 @@ func (n Names) bindSources(ctx context.Context, q *Query) *sourcebind.Binding {
 func (n Names) sinkConfig() sinkbind.Config {
 	c := sinkbind.Config{
 		Kinds: n.SinkKinds, Topics: n.Topics, Formats: n.Formats, Brokers: n.Brokers, Targets: n.Sinks, Pins: n.Pins,
-		SchemasOf: n.SchemasOf, Settings: expr.Settings{Legacy: n.Rules}, Existing: n.Existing, AsksBrokers: n.AsksBrokers,
+		SchemasOf: n.SchemasOf, Existing: n.Existing, AsksBrokers: n.AsksBrokers,
 	}
 	if fit := n.fit; fit != nil {
 		c.NoteMissingField = func(missing bool) { fit.missingField = missing }
@@ -47,7 +46,7 @@ func (n Names) sinkConfig() sinkbind.Config {
 	return c
 }
 
-// SinksOf returns the sinks of a query, and the problems with them. It uses only SinkKinds and Semantics.
+// SinksOf returns the sinks of a query, and the problems with them. It uses only SinkKinds.
 func (n Names) SinksOf(q *Query) ([]sink.Sink, spec.Problems) {
 	return sinkbind.Parse(n.sinkConfig(), q)
 }

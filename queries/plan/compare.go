@@ -52,7 +52,7 @@ func (p *Plan) editable() *statecompat.Plan {
 func (s *stage) compat() *statecompat.Stage {
 	d := &statecompat.Stage{
 		Stage: s.Stage, Rows: s.rows, Spec: s.spec, Sources: boundSources(s.Sources), Columns: s.ungroupedColumns(),
-		Stored: s.storedColumns(), OrderedJoins: s.names.OrderedJoins,
+		Stored: s.storedColumns(), OrderedJoins: s.names.Choices.OrderedJoins,
 		AsksForEarlyPairs: slices.ContainsFunc(s.joins(), func(j *joinStep) bool { return j.Early }),
 	}
 	d.Window = s.Window

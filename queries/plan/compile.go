@@ -17,7 +17,7 @@ func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, 
 	return n.CompileDraft(ctx, spec.Text(body))
 }
 
-// compileDraft is like CompileDraft, but does not try another value of legacy.Rules.PlainProtobuf.
+// compileDraft is like CompileDraft, but does not try another value of Semantics.PlainProtobuf.
 func (n Names) compileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.Warnings, spec.Problems) {
 	n.SQLTables = n.withVerifiedKey(ctx, draft)
 	q, problems := n.parse(draft, lower.BindTo(n.SQLTables, n.Choices.UnrankedComparisons))
@@ -25,14 +25,7 @@ func (n Names) compileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.
 	if p == nil && n.mayRegroup(q) {
 		return n.compileRegrouped(ctx, draft, problems)
 	}
-	if p != nil || q == nil || n.FixedKeys || n.FalseKeys || q.NeedsExactKeys || q.KeyWarnings() == nil {
-		return p, warnings, problems
-	}
-	n.Rules = n.WithExactKeys(false)
-	if p, warnings, _ = n.compileDraft(ctx, draft); p == nil {
-		return nil, nil, problems
-	}
-	return p, warnings, nil
+	return p, warnings, problems
 }
 
 // compileParsed compiles the results of Names.Parse.
@@ -77,7 +70,7 @@ func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings,
 		n.masksResults = true
 		return n.CompileSpec(ctx, q)
 	}
-	return p, n.warnings(ctx, p, q, b), nil
+	return p, n.warnings(ctx, p, b), nil
 }
 
 // rewrite applies the tree rewrites that are allowed for q, and returns the resulting stages.
@@ -85,7 +78,7 @@ func (n Names) rewrite(q *Query) []*relation.Node {
 	stages := q.Tree()
 	// Filters are not pushed down if q reads other queries. Editing those can change the kinds of their fields, and with
 	// that which filters could be pushed.
-	if !n.KeepsFilters && !q.Optimized && q.Reads == nil {
+	if !n.Choices.KeepsFilters && !q.Optimized && q.Reads == nil {
 		stages = relation.PushFilters(stages)
 	}
 	return relation.ShareScans(stages)
@@ -136,7 +129,7 @@ func (n Names) parse(draft spec.Draft, bind lower.Binder) (*Query, spec.Problems
 			return topic.Mirrored
 		}
 	}
-	return lower.Parse(draft, env, bind, n.Rules)
+	return lower.Parse(draft, env, bind)
 }
 
 // Members documents the spec fields that belong to steps and sinks, in the order in which rows pass through the steps.

@@ -8,7 +8,6 @@ import (
 
 	"leat/connectors"
 	"leat/internal/fault"
-	"leat/queries/legacy"
 	"leat/queries/spec"
 )
 
@@ -111,17 +110,6 @@ func TestSuspiciousTimeFormats(t *testing.T) {
 		warnings, problems := compileAt(t, "/select/x", text)
 		if problems != nil || len(warnings) != 1 || !strings.Contains(warnings[0], want) {
 			t.Errorf("%s: %q, %s", text, warnings, problems)
-		}
-	}
-}
-
-// TestSinkKeysKeepDialect: the keys that a stored query writes do not change with an upgrade.
-func TestSinkKeysKeepDialect(t *testing.T) {
-	t.Parallel()
-	q, _ := Parse([]byte(`{"name":"q","source":{"topic":"in"},"sink":{"topic":"out","key":"initcap('a-b')"}}`), nil)
-	for rules, want := range map[legacy.Rules]string{{}: `"A-b"`, {InitcapAtPunctuation: true}: `"A-B"`} {
-		if sinks, problems := (Names{SinkKinds: connectors.SinkKinds(), Semantics: Semantics{Rules: rules}}).SinksOf(q); problems != nil || sinks[0].Key[0].Text != want {
-			t.Errorf("dialect %+v: %+v, %s", rules, sinks, problems)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 // A join marked relation.Join.Early emits pairs on arrival only if every later step processes them at once and in any
 // order. Otherwise no result would come sooner, or the results would depend on timing.
 //
-// This choice determines how the join stores its rows, so changing these rules requires a new field in legacy.Rules.
+// This choice determines how the join stores its rows, so changing these rules requires a new field in Choices.
 
 // chooseArrival sets joinStep.onArrival, stage.hasPairs and Plan.PairsOnArrival.
 func (p *Plan) chooseArrival() {
@@ -33,7 +33,7 @@ func (p *Plan) chooseArrival() {
 }
 
 func (j *joinStep) asksForArrival(s *stage) bool {
-	return j.Early && !s.rows.OverTables() && !s.names.OrderedJoins
+	return j.Early && !s.rows.OverTables() && !s.names.Choices.OrderedJoins
 }
 
 // whyJoinWaits returns the reason why a join of s cannot pair its rows on arrival, or "" if it can.

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"leat/queries/legacy"
 	"leat/queries/relation"
 	"leat/queries/spec"
 )
@@ -92,8 +91,7 @@ func TestJoinWithComputedKey(t *testing.T) {
 	}
 }
 
-// TestKeysOfOtherQueries: a new reader gets a unique key from a query of release 0.4. A stored reader keeps its key,
-// and gets a warning.
+// TestKeysOfOtherQueries: a reader gets a unique key from the query that it reads.
 func TestKeysOfOtherQueries(t *testing.T) {
 	t.Parallel()
 	const (
@@ -103,36 +101,30 @@ func TestKeysOfOtherQueries(t *testing.T) {
 		groups   = `"source":ORDERS,"group_by":["a"]`
 		total    = `"source":ORDERS,"aggregate":{"a":"count()"}`
 	)
-	for _, c := range []struct{ writer, reader, exact, of04 string }{
-		{`"source":ORDERS,` + replacesID + `,"select":{"x":"id"}`, reads, "(id)", "x"},
-		{`"source":ORDERS,"select":{"x":"id"}`, reads, "x", "x"},
-		{groups, fullJoin, "left.a right.a right.(present)", "left.a right.a"},
-		{`"with":{"s":{` + groups + `}},"source":{"query":"s"}`, fullJoin, "left.a right.a right.(present)", "left.a right.a"},
-		{`"source":ORDERS`, fullJoin, "left.id right.id", "left.id right.id"},
-		{total, fullJoin, "right.(present)", ""},
-		{total, `"join":{"type":"full",` + sides + `}`, "", ""},
+	for _, c := range []struct{ writer, reader, key string }{
+		{`"source":ORDERS,` + replacesID + `,"select":{"x":"id"}`, reads, "(id)"},
+		{`"source":ORDERS,"select":{"x":"id"}`, reads, "x"},
+		{groups, fullJoin, "left.a right.a right.(present)"},
+		{`"with":{"s":{` + groups + `}},"source":{"query":"s"}`, fullJoin, "left.a right.a right.(present)"},
+		{`"source":ORDERS`, fullJoin, "left.id right.id"},
+		{total, fullJoin, "right.(present)"},
+		{total, `"join":{"type":"full",` + sides + `}`, ""},
 	} {
-		names := Names{Topics: specTopics{}, Semantics: Semantics{Rules: legacy.Rules{}.WithExactKeys(false)}}
+		names := Names{Topics: specTopics{}}
 		writer, _, problems := names.Compile(t.Context(), []byte(tablesOfKeys.Replace(`{"name":"w",`+c.writer+`}`)))
 		if writer == nil {
 			t.Fatalf("%s: %s", c.writer, problems)
 		}
 		names.Others = spec.Pinned{writer.AsWriter()}
-		for exact, want := range map[bool]string{true: c.exact, false: c.of04} {
-			names.Rules = names.WithExactKeys(exact)
-			p, warnings, problems := names.Compile(t.Context(), []byte(`{"name":"q",`+c.reader+`}`))
-			if p == nil {
-				t.Fatalf("%s: %s", c.reader, problems)
-			}
-			if got := rowsText(p.query.Rows); !strings.Contains(got, "by ["+want+"]") {
-				t.Errorf("%s over %s with exact keys %t: %s, want the key %s", c.reader, c.writer, exact, got, want)
-			}
-			if strings.Contains(strings.Join(warnings, ""), "state=replace") != (want != c.exact) {
-				t.Errorf("%s over %s with exact keys %t: warnings %q", c.reader, c.writer, exact, warnings)
-			}
-			if fromKeys := p.Sources[0].resultKeys().Parts; (fromKeys != nil) != (want == "(id)") {
-				t.Errorf("%s over %s with exact keys %t: reads %v from the keys of records", c.reader, c.writer, exact, fromKeys)
-			}
+		p, _, problems := names.Compile(t.Context(), []byte(`{"name":"q",`+c.reader+`}`))
+		if p == nil {
+			t.Fatalf("%s: %s", c.reader, problems)
+		}
+		if got := rowsText(p.query.Rows); !strings.Contains(got, "by ["+c.key+"]") {
+			t.Errorf("%s over %s: %s, want the key %s", c.reader, c.writer, got, c.key)
+		}
+		if fromKeys := p.Sources[0].resultKeys().Parts; (fromKeys != nil) != (c.key == "(id)") {
+			t.Errorf("%s over %s: reads %v from the keys of records", c.reader, c.writer, fromKeys)
 		}
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"leat/connectors"
 	"leat/internal/testenv"
 	"leat/log/bus"
-	"leat/queries/legacy"
 	"leat/queries/spec"
 )
 
@@ -27,12 +26,14 @@ type pinnedQuery struct {
 	Tables        spec.PinnedTables `json:"tables"`
 	Columns       []string          `json:"columns"`
 	PushesFilters bool              `json:"pushes_filters"`
-	Beside03      bool              `json:"beside_03"`
 }
 
 // TestPinnedPlans fails if the planner gives a query other operators, state numbers, stored columns, keys or messages.
 // Stored queries depend on all but the messages. testdata/pinned.txt has a checksum for each query. To see what has
 // changed, run the test with -v at both commits and compare the output. LEAT_UPDATE=1 writes the checksums.
+//
+// Releases up to 0.4 stored no list of stateful operators, and numbered them by position. So the state numbers of the
+// queries with a Release must never change.
 func TestPinnedPlans(t *testing.T) {
 	t.Parallel()
 	const sums = "testdata/pinned.txt"
@@ -88,9 +89,9 @@ func readPinned(t *testing.T) (queries []pinnedQuery) {
 // describe returns all that is pinned of a query.
 func (q *pinnedQuery) describe(ctx context.Context) string {
 	n := Names{Topics: everyTopic{}, SinkKinds: connectors.SinkKinds(), Others: q.Reads, Tables: q.Tables, Columns: q.Columns}
-	n.OrderedJoins, n.RecordKeyColumn = true, q.Beside03
+	n.Choices.OrderedJoins = true
 	if q.Release != "" {
-		n.Existing, n.Rules = true, legacy.Rules{OrderedJoins: true, KeepsFilters: !q.PushesFilters}
+		n.Existing, n.Choices.KeepsFilters = true, !q.PushesFilters
 	}
 	p, warnings, problems := n.Compile(ctx, q.Spec)
 	if p == nil {

@@ -15,7 +15,6 @@ import (
 
 	"leat/codecs"
 	"leat/internal/testenv"
-	"leat/queries/legacy"
 	"leat/queries/spec/sqltable"
 )
 
@@ -122,8 +121,7 @@ func (tables pinnedTables) compile(t *testing.T, unranked bool, statement string
 		body = fmt.Appendf(nil, `{"name":"q","sql":%s}`, codecs.AppendJSONString(nil, statement))
 	}
 	names := Names{Topics: everyTopic{}, SQLTables: pins, Existing: true}
-	names.Semantics = Semantics{Rules: legacy.Rules{OrderedJoins: true}}
-	names.Choices.UnrankedComparisons = unranked
+	names.Choices = Choices{OrderedJoins: true, UnrankedComparisons: unranked}
 	p, _, problems := names.Compile(t.Context(), body)
 	if p == nil {
 		t.Fatalf("%s\nis refused: %s", statement, problems)

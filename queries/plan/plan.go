@@ -6,7 +6,6 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/queries/legacy"
 	"leat/queries/plan/explain"
 	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/plan/statecompat"
@@ -46,8 +45,6 @@ type Plan struct {
 	FirstDelays []spec.Delay
 	// Notices are warnings about numbers in the spec that have another meaning in other languages.
 	Notices spec.Warnings
-	// Legacy has the rules that the plan was made with.
-	Legacy legacy.Rules
 	lower.Traits
 
 	once    bool                       // see Once
@@ -108,7 +105,6 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 	p := &Plan{
 		Name: last.Name, Window: last.Window, Row: last.rows.RowType(), Sinks: sinks, stages: stages,
 		Changes: last.rows.IsTable(), ChangesEveryMs: last.EveryMs, Tables: last.rows.OverTables(),
-		Legacy: last.names.Rules,
 	}
 	markAwaited(stages)
 	p.chooseArrival()

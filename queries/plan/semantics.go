@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"leat/codecs/recordkey"
-	"leat/queries/legacy"
 )
 
 // Revision numbers the rules by which queries compute their state. Each version of a query stores it. A change of the
@@ -26,11 +25,9 @@ type Choices struct {
 // Semantics is what a stored query keeps from its creation, so that neither a better planner nor a new schema changes
 // the meaning of its state. The zero value is for new queries.
 type Semantics struct {
-	legacy.Rules
 	Choices Choices
-	// FixedKeys forbids the fallback to FalseKeys. A new query gets that rule if its spec is valid only with it. For
-	// example, the key of its sink may be a false key that happens to be unique.
-	FixedKeys bool
+	// PlainProtobuf treats extensions as unknown fields, and unpacks no Any. A new query gets it if its sink needs it.
+	PlainProtobuf bool
 	// KeySchemas lists the topics that had a registry subject for their keys when the query was created. Joins compare
 	// the key() of these topics by decoded value. nil means that the current subjects are looked up.
 	KeySchemas []string
@@ -43,7 +40,7 @@ func (p *Plan) Semantics(ctx context.Context) (s Semantics, err error) {
 	joinsStreams := func(s *stage) bool { return s.join != nil && !s.rows.OverTables() }
 	s.Choices = Choices{KeepsFilters: !p.PushesFilters(), OrderedJoins: !slices.ContainsFunc(p.stages, joinsStreams)}
 	s.Choices.UnrankedComparisons = p.last().names.Choices.UnrankedComparisons
-	s.PlainProtobuf, s.KeySchemas = p.Legacy.PlainProtobuf, p.keySchemas()
+	s.PlainProtobuf, s.KeySchemas = p.last().names.PlainProtobuf, p.keySchemas()
 	s.KeySubjects, err = p.keySubjects(ctx)
 	return s, err
 }

@@ -186,7 +186,7 @@ func (s *Source) timeName() string {
 func (s *Source) decodeRecords(ctx context.Context, b *dataflow.Batch) *codecs.Columns {
 	if s.DecodesKeys() {
 		var err error
-		if b.DecodedKeys, err = recordkey.NewReader(s.KeyFormat, false).Values(ctx, b.RecordKeys); err != nil {
+		if b.DecodedKeys, err = recordkey.NewReader(s.KeyFormat).Values(ctx, b.RecordKeys); err != nil {
 			return nil
 		}
 	}

@@ -121,12 +121,8 @@ func (p *Plan) statefulNodes() ([]statecompat.StatefulNode, error) {
 	return built.stateful, err
 }
 
-// StatefulNodes returns the list that a new version of a query stores, see Names.StatefulNodes. It is nil with
-// legacy.Rules.PositionalState.
+// StatefulNodes returns the list that a new version of a query stores, see Names.StatefulNodes.
 func (p *Plan) StatefulNodes() []statecompat.StatefulNode {
-	if p.Legacy.PositionalState {
-		return nil
-	}
 	nodes, _ := p.statefulNodes() // a plan that cannot be built fails when it runs
 	return nodes
 }

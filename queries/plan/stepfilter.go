@@ -124,7 +124,7 @@ func (f *timedFilter) build(b *builder) error {
 		slices.Sort(c.Kept)
 	} else {
 		f.keepSourceColumns(p, &c)
-		if t := f.tableBefore(b); t != nil && !b.plan.Legacy.CopiesTimedRows {
+		if t := f.tableBefore(b); t != nil {
 			c.Table = t
 		}
 	}

@@ -168,7 +168,7 @@ func (g *groupStep) operator(
 	case w.Running:
 		return running.New(running.Config{
 			TTLMs: w.TTLMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
-			Partitions: b.laneCount, Changes: b.emitsChanges() || b.replacesOnce(), Strict: b.stage.names.StrictSessions,
+			Partitions: b.laneCount, Changes: b.emitsChanges() || b.replacesOnce(),
 			Table: b.stage.rows.OverTables(), Output: b.stage.outputHash(), Starts: b.writesTopic(),
 			OnlyAdds: b.plan.once, Transient: b.plan.once, Marks: places.Marks, MarkedSince: places.MarkedSince,
 			EvenIfEmpty: b.stage.output != nil && b.stage.output.evenIfEmpty, Hashes: b.hashesOfRunningGroups(),
@@ -176,7 +176,7 @@ func (g *groupStep) operator(
 	case w.SessionMs > 0:
 		return sessions.New(sessions.Config{
 			GapMs: w.SessionMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
-			Partitions: b.laneCount, Changes: b.emitsChanges(), Strict: b.stage.names.StrictSessions,
+			Partitions: b.laneCount, Changes: b.emitsChanges(),
 			Output: b.stage.outputHash(),
 		})
 	}
@@ -194,7 +194,6 @@ func (g *groupStep) specs(s *stage, l layout) ([]aggregates.Spec, error) {
 	for i, a := range g.aggregates {
 		a.Arg, a.By, a.Filter = l.expr(a.Arg), l.expr(a.By), l.expr(a.Filter)
 		specs[i] = a.Spec()
-		specs[i].ShortQuotient = s.names.ShortQuotients
 	}
 	return s.inPlaces(append(specs, g.writtenKeys(l)...))
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"leat/codecs"
-	"leat/queries/legacy"
 )
 
 // TestNestedFieldOfLagValue: a nested field of a lag value resolves correctly, whatever fields are added after it.
@@ -31,23 +30,17 @@ func TestNestedFieldOfLagValue(t *testing.T) {
 	}
 }
 
-// TestNestedFieldOfLagValueAsKey: rows are grouped and compared by the nested field, and not by the whole lag value. A
-// query of release 0.4 keeps its state, and gets a warning.
+// TestNestedFieldOfLagValueAsKey: rows are grouped and compared by the nested field, and not by the whole lag value.
 func TestNestedFieldOfLagValueAsKey(t *testing.T) {
 	t.Parallel()
 	const lag = `{"name":"q","source":{"topic":"orders"},"lag":{"by":"a","within":"1h","values":{"p":"b"}},`
 	for _, step := range []string{`"group_by":["p.c"],"window":{"tumbling":"1h"}}`, `"distinct":{"by":"p.c","within":"1h"},"select":{"a":"a"}}`} {
-		for exact, want := range map[bool]string{true: "a b lag p computed p.c", false: "a b lag p"} {
-			p, warnings, problems := Names{Topics: specTopics{}, Semantics: Semantics{Rules: legacy.Rules{}.WithExactKeys(exact), FixedKeys: true}}.Compile(t.Context(), []byte(lag+step))
-			if p == nil {
-				t.Fatalf("%s: %s", step, problems)
-			}
-			if got := strings.Join(p.Columns(), " "); got != want {
-				t.Errorf("%s with exact keys %t: columns %s, want %s", step, exact, got, want)
-			}
-			if strings.Contains(strings.Join(warnings, ""), `stands for the whole value of "lag"`) == exact {
-				t.Errorf("%s with exact keys %t: warnings %q", step, exact, warnings)
-			}
+		p, _, problems := Names{Topics: specTopics{}}.Compile(t.Context(), []byte(lag+step))
+		if p == nil {
+			t.Fatalf("%s: %s", step, problems)
+		}
+		if got, want := strings.Join(p.Columns(), " "), "a b lag p computed p.c"; got != want {
+			t.Errorf("%s: columns %s, want %s", step, got, want)
 		}
 	}
 }

@@ -209,7 +209,7 @@ func (j *joinStep) operator(b *builder) dataflow.Operator {
 	if j.filter != nil {
 		filter := b.layout.expr(j.filter)
 		c.Condition = filter.Filter()
-		if j.Type.Filters() && (!b.plan.Legacy.UnrankedJoinRows || !p.rows.OverTables()) {
+		if j.Type.Filters() {
 			c.Comparison = comparisonOf(filter, c.Columns)
 		}
 	}
@@ -240,7 +240,7 @@ func (j *joinStep) operator(b *builder) dataflow.Operator {
 	}
 	c.OnArrival = j.onArrival && b.plan.PairsOnArrival
 	c.Unordered = !c.OnArrival && j.needsNoOrder(b.stage)
-	c.Counts = !p.names.OrderedJoins && !b.plan.once
+	c.Counts = !p.names.Choices.OrderedJoins && !b.plan.once
 	left, right := partitions[i].Partitions, partitions[i+1].Partitions
 	c.Once, c.Table, c.Behind, c.RightBehind = j.Once, j.Table, i > 0 || left.Count == 0, right.Count == 0
 	if c.Behind {

@@ -106,7 +106,7 @@ func (o *stageOutput) column(path codecs.Path, from relation.Origin) int {
 func (o *stageOutput) missing() int { return o.pass("missing", derivedColumn{name: "(missing)"}) }
 
 // absentField returns the output column for a field that the stage cannot have. If the stage passes on the rows of
-// other stages, those get such a column too. Nothing reads it there, but the rows that release 0.4 stored include it.
+// other stages, those get such a column too. Nothing reads it there, but stored rows include it.
 func (o *stageOutput) absentField(path codecs.Path) int {
 	record, within := o.rows.Resolve(path).Split()
 	for _, from := range o.sources {

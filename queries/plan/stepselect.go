@@ -280,7 +280,7 @@ func (p printable) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 // makeKeysPrintable wraps in printable each result field whose type could come from key() or decoded_key().
 func (o *resultStep) makeKeysPrintable(p *Plan, members []operators.Member) []operators.Member {
 	readsKeys := func(s Source) bool { return slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys) }
-	if o.names.LossyKeyText || p.StaticTypes || !slices.ContainsFunc(p.Sources, readsKeys) {
+	if p.StaticTypes || !slices.ContainsFunc(p.Sources, readsKeys) {
 		return members
 	}
 	decodes := slices.ContainsFunc(p.Sources, func(s Source) bool { return s.DecodesKeys() })
@@ -293,7 +293,7 @@ func (o *resultStep) makeKeysPrintable(p *Plan, members []operators.Member) []op
 }
 
 // consolidatorNumber is the state number of the consolidation operator. It is fixed, and no other operator gets it,
-// because the state stored by release 0.3 was numbered without this operator.
+// because state that is numbered by position may have been stored without this operator.
 const consolidatorNumber = 253
 
 // buildConsolidator adds the operator that keeps transient rows out of the results, if the query can have any.

@@ -97,7 +97,7 @@ func (s *sourceStep) layOutKeyAndFilter(names *Names) {
 			s.compared = append(s.compared, s.columns.expr(s.read.KeyValue(s.read.Key[i])).Key())
 		}
 	case s.read.OverTables():
-		s.layOutTable(names.RecordKeyColumn)
+		s.layOutTable()
 	}
 	for _, n := range slices.Backward(rest) {
 		s.steps = append(s.steps, filterSteps(n, s.columns, s.number)...)
@@ -244,7 +244,7 @@ func (s *sourceStep) buildTimes(b *builder, partitions int) {
 	}
 	c := operators.EventTimeConfig{
 		Column: from.EventTime, Instants: from.Instants, DelayMs: from.WatermarkDelay(), MaxAheadMs: from.MaxAhead,
-		Partitions: b.total, CapsAhead: b.stage.names.CapsFutureTimes, MaxDelay: from.MaxDelay > 0,
+		Partitions: b.total, MaxDelay: from.MaxDelay > 0,
 		Appended: from.appended,
 	}
 	times := operators.NewEventTime(c)

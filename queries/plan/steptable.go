@@ -16,7 +16,6 @@ import (
 	"leat/queries/plan/internal/rowformat"
 	"leat/queries/relation"
 	"leat/queries/spec"
-	"leat/queries/spec/lower"
 	"leat/queries/sql/sqltype"
 )
 
@@ -31,8 +30,8 @@ type table struct {
 	computed []computed // the columns in keys and compared that are expressions
 }
 
-// layOutTable lays out the relation.Scan of a table. recordKeyColumn is that of legacy.Rules.
-func (s *sourceStep) layOutTable(recordKeyColumn bool) {
+// layOutTable lays out the relation.Scan of a table.
+func (s *sourceStep) layOutTable() {
 	t := &table{number: s.number, key: s.read.Key}
 	if s.topic.Writer != nil {
 		s.field(codecs.MemberPath(rowformat.WholeIdentity))
@@ -50,10 +49,6 @@ func (s *sourceStep) layOutTable(recordKeyColumn bool) {
 			t.computed = append(t.computed, computed{column, key})
 		}
 		t.compared = append(t.compared, column)
-	}
-	if recordKeyColumn && !s.topic.Debezium && len(t.key) == 1 && t.key[0].IsField() {
-		// Nothing reads this column, but the stored rows have it.
-		s.parse(lower.RecordKey)
 	}
 	if s.topic.Debezium {
 		s.field(debezium.Op) // see stage.records
@@ -152,8 +147,7 @@ func (s *stage) records(source int) tables.Records {
 	from := &s.Sources[source]
 	r := tables.Records{
 		Topic: from.Topic, Paths: from.Paths, Op: -1, Rows: from.DecoderOf, Envelopes: from.EnvelopeDecoder,
-		KeyFormat: from.KeyFormat, Flat: !from.Debezium || from.Options != nil && from.Options.Flat,
-		LooseKeyNames: s.names.LooseKeyNames,
+		KeyFormat: from.KeyFormat, Flat: !from.Debezium || from.Options.Flat,
 	}
 	if r.OfSource = from.Described != nil; r.OfSource {
 		return r
@@ -228,6 +222,6 @@ func (s *sourceStep) buildVersions(b *builder, first int) {
 	c.Early = from.pathsAt(slices.DeleteFunc(early, func(c int) bool { return c < 0 || c >= len(from.Paths) }))
 	edits.Versions = tables.NewVersions(c)
 	b.add("table", "deletions and unchanged values", edits.Versions)
-	b.Graph.SkipNumbers(-1) // state logs of release 0.3 number the nodes without this one
+	b.Graph.SkipNumbers(-1) // state that is numbered by position does not count this node
 	b.edits[s.number] = edits
 }

@@ -24,11 +24,8 @@ import (
 type WriterCheck interface{ lint.Writers }
 
 // warnings returns the warnings about a new plan, which describe behaviour that is valid but may be unexpected.
-func (n Names) warnings(ctx context.Context, p *Plan, parsed *Query, b bound) spec.Warnings {
+func (n Names) warnings(ctx context.Context, p *Plan, b bound) spec.Warnings {
 	warnings := slices.Clone(p.Notices)
-	if p.Legacy.FalseKeys {
-		warnings = append(warnings, parsed.KeyWarnings()...)
-	}
 	if text := p.MarkerWarning(); text != "" {
 		warnings = append(warnings, text)
 	}

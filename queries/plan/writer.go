@@ -37,7 +37,7 @@ func (p *Plan) AsWriter() spec.Writer {
 		Silent: !rows.IsTable() && !s.hasFinalRows() && endless, Sources: p.follows, OutOfStep: p.outOfStep(),
 	}
 	if w.Table || w.Grouped {
-		w.Key, w.ExactKey, w.NullableKey = keyMembersOf(rows.Key), keyMembersOf(p.query.ExactKey), w.Table && rows.NullableKey
+		w.Key, w.NullableKey = keyMembersOf(rows.Key), w.Table && rows.NullableKey
 	}
 	var zones []string
 	for i := range p.Sources {

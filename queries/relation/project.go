@@ -30,7 +30,7 @@ func (pr Project) derive(inputs []*Node) Properties {
 		switch at := slices.IndexFunc(pr.Outputs, func(o Output) bool { return o.Expr.Yields(part) }); {
 		case at >= 0:
 			part = pr.Outputs[at].Column
-		case pr.Outputs != nil || !in.Reaches(part) || HasHidden(p.Key, part):
+		case pr.Outputs != nil || !in.Reaches(part) || hasHidden(p.Key, part):
 			part = pr.Hide(part.Name, p.Key)
 		}
 		part.Caseless, part.Implied = in.Key[i].Caseless, in.Key[i].Implied
@@ -63,8 +63,8 @@ func (n *Node) Selected() *Node {
 	return project.Inputs[0]
 }
 
-// HasHidden reports whether a key has a hidden column with the path of c.
-func HasHidden(key []Column, c Column) bool {
+// hasHidden reports whether a key has a hidden column with the path of c.
+func hasHidden(key []Column, c Column) bool {
 	return slices.ContainsFunc(key, func(other Column) bool { return other.Hidden && other.Path.Equal(c.Path) })
 }
 

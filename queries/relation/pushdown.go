@@ -13,8 +13,8 @@ import (
 // A row is dropped early only if the Filter would drop all of its joined rows, and nothing could fail for them before
 // that. So results and dead letters stay the same.
 //
-// The state of a join lacks the dropped rows. A stored query must therefore always get the same conjuncts. New queries
-// record them. For those of release 0.4, these rules and expr.Expr.ValueCanFail have to stay as they are.
+// The state of a join lacks the dropped rows. A stored query must therefore always get the same conjuncts. Its list of
+// stateful operators records them. A query without that list relies on these rules and on expr.Expr.ValueCanFail.
 func PushFilters(stages []*Node) []*Node {
 	return Replace(stages, func(n *Node) *Node {
 		f, is := n.Op.(Filter)

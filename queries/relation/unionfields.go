@@ -136,9 +136,7 @@ func (v *unionValues) field(path codecs.Path) (f unionField) {
 	} else {
 		f.Kinds = expr.KindAny
 	}
-	if !v.stages[0].settings.Legacy.UntypedTimes {
-		f.castTimes(own)
-	}
+	f.castTimes(own)
 	v.fields.Store(key, f)
 	return f
 }

@@ -1,8 +1,6 @@
 package relation
 
 import (
-	"slices"
-
 	"leat/codecs"
 	"leat/queries/expr"
 )
@@ -17,8 +15,6 @@ type Unnest struct {
 	KeepEmpty bool        // a row without elements passes once, too
 	// Checked refuses a field that the type of the elements lacks. Otherwise such a field is missing.
 	Checked bool
-	// Plain treats all values as plain JSON, even those that an envelope converts. See legacy.Rules.PlainUnnest.
-	Plain bool
 	// Renumber is operators.UnnestConfig.Renumber. Stored state depends on it.
 	Renumber bool
 	// Condition filters the resulting rows; it has no tree if all pass.
@@ -42,12 +38,6 @@ func (u Unnest) derive(inputs []*Node) Properties {
 		p = p.indexed(*u.Index, u.KeepEmpty)
 	}
 	p.OneRow = false
-	if u.Plain {
-		p.Columns, p.other.Changes = slices.Clone(p.Columns), nil
-		for i, c := range p.Columns {
-			p.Columns[i].values = plainValues{c.values}
-		}
-	}
 	return p
 }
 
@@ -67,14 +57,4 @@ func (v elementValues) At(below codecs.Path) (expr.Type, error) {
 		err = nil
 	}
 	return t.OrNull(), err
-}
-
-// plainValues describes values without their expr.Type.Changes.
-type plainValues struct{ values }
-
-// At implements values.
-func (v plainValues) At(below codecs.Path) (expr.Type, error) {
-	t, err := v.values.At(below)
-	t.Changes = nil
-	return t, err
 }

@@ -18,9 +18,8 @@ import (
 // Rows are records of one of a query's own logs, in the order they were committed. Offsets have
 // no gaps: row i has offset From+i. The caller owns the rows.
 type Rows struct {
-	Rows         []json.RawMessage
-	Keys         [][]byte // of the records, see output.Marked
-	LossyKeyText bool     // see output.AppendKeyValue
+	Rows []json.RawMessage
+	Keys [][]byte // of the records, see output.Marked
 	// Changes is true if the rows replace or withdraw earlier ones.
 	Changes bool
 	From    log.Offset
@@ -47,7 +46,7 @@ type Rows struct {
 // Mark adds the members _op, _offset and _key to the rows, if they are changes.
 func (r *Rows) Mark() {
 	for i := 0; r.Changes && i < len(r.Rows); i++ {
-		r.Rows[i] = output.Marked(r.Keys[i], r.Rows[i], r.From+log.Offset(i), r.LossyKeyText)
+		r.Rows[i] = output.Marked(r.Keys[i], r.Rows[i], r.From+log.Offset(i))
 	}
 }
 

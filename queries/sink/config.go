@@ -39,14 +39,13 @@ type Config struct {
 	DeadLetters string
 	// RunShard is the shard of that log, which this node leads; 0 = Shard. The two differ only after a rebuild
 	// on another node.
-	RunShard     uint64
-	Logs         bus.Topics
-	Docs         bus.Documents
-	Spaces       Namespaces // needed for sinks that are namespaces
-	Patience     *Patience  // needed for sinks outside of the cluster; shared by the pumps of a sink
-	Clock        bus.Clock
-	Logger       *slog.Logger // receives recovered panics and warnings
-	LossyKeyText bool         // see output.AppendKeyValue
+	RunShard uint64
+	Logs     bus.Topics
+	Docs     bus.Documents
+	Spaces   Namespaces // needed for sinks that are namespaces
+	Patience *Patience  // needed for sinks outside of the cluster; shared by the pumps of a sink
+	Clock    bus.Clock
+	Logger   *slog.Logger // receives recovered panics and warnings
 	// Admission limits the buffers of a ClusterWriter, and Memory counts those of other writers. Both may be nil.
 	Admission *admission.Controller
 	Memory    *memory.Pool

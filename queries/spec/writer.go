@@ -25,9 +25,6 @@ type Writer struct {
 	Grouped  bool        `json:"grouped,omitempty"`
 	Windowed bool        `json:"windowed,omitempty"`
 	Key      []KeyMember `json:"key,omitempty"`
-	// ExactKey is set if the writer runs with the keys of release 0.4, and one of the members in Key has other values than
-	// the key of the records. It has the same parts as Key, with the right names.
-	ExactKey []KeyMember `json:"exact_key,omitempty"`
 	// WindowMs is the length of the windows, if the rows are final and all windows have the same length.
 	WindowMs int64    `json:"window_ms,omitempty"`
 	Members  []string `json:"members,omitempty"` // of the rows; nil if they are whole records
@@ -70,6 +67,9 @@ type storedWriter struct {
 	storedRow
 	// SQLTypes has the declared types in the order of the members, if the query has "sql". Release 0.5 reads these.
 	SQLTypes []string `json:"sql_types,omitempty"`
+	// ExactKey is only read, and replaces Key. Releases 0.5 to 0.8 wrote it if a member in Key had other values than the
+	// key of the records.
+	ExactKey []KeyMember `json:"exact_key,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -95,6 +95,9 @@ func (w *Writer) UnmarshalJSON(text []byte) error {
 		return err
 	}
 	*w = Writer(stored.plainWriter)
+	if stored.ExactKey != nil {
+		w.Key = stored.ExactKey
+	}
 	w.Row, w.HasSQL = stored.rowType(), stored.SQLTypes != nil
 	for i := range min(len(stored.SQLTypes), len(w.Row.Fields)) {
 		w.Row.Fields[i].Type.Declared = stored.SQLTypes[i]

@@ -13,7 +13,7 @@ import (
 // from a higher folder. Connectors implement the interfaces of sources and sinks, so they come right after these.
 var folders = []string{
 	"internal", "client", "examples", "log", "codecs", "dataflow", "operators",
-	"queries/legacy", "queries/expr", "queries/relation", "queries/sql", "queries/spec",
+	"queries/expr", "queries/relation", "queries/sql", "queries/spec",
 	"queries/node", "queries/output", "queries/source", "queries/sink", "connectors",
 	"queries/plan", "queries/stored", "queries/engine", "queries/results", "queries/manage",
 	"queries/adhoc", "queries/definitions", "queries/querytest",

@@ -12,7 +12,6 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries/legacy"
 	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
 )
@@ -79,7 +78,7 @@ func checkTable(ctx context.Context, c *TableCase, keyed *keyedTally) (withdrawn
 			return false, err
 		}
 	}
-	compiled, _, problems := plan.Names{Topics: e, Semantics: plan.Semantics{Rules: rulesFor(c)}}.Compile(ctx, c.JSON())
+	compiled, _, problems := plan.Names{Topics: e}.Compile(ctx, c.JSON())
 	if err := problems.Fault(); err != nil {
 		return false, fmt.Errorf("%w: %w", errRefused, err)
 	}
@@ -126,15 +125,6 @@ func checkTable(ctx context.Context, c *TableCase, keyed *keyedTally) (withdrawn
 	events, err := e.keyedEvents()
 	keyed.add(events)
 	return withdrawn, err
-}
-
-// rulesFor returns rules with which the oracle knows the result of a case. Behind an envelope, new queries compute
-// with a value as Debezium may have sent it, such as an object as its text, where the oracle expects an error.
-func rulesFor(c *TableCase) legacy.Rules {
-	if c.Debezium && c.Fails() {
-		return legacy.Rules{RawDebeziumValues: true, RecordKeyColumn: true, KeepsFilters: true}
-	}
-	return legacy.Rules{}
 }
 
 // present has the rows that a result log leaves.

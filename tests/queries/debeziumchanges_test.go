@@ -13,7 +13,6 @@ import (
 	"leat/codecs/formatstest"
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/queries/legacy"
 	"leat/queries/manage"
 	"leat/queries/manage/status"
 	"leat/queries/querytest"
@@ -86,9 +85,6 @@ func checkTables(t *testing.T, registry *formatstest.Registry, cases []tableCase
 	t.Helper()
 	for _, c := range cases {
 		orders := []string{"at once", "one by one"}
-		if !strings.Contains(c.table, "connect") {
-			orders = append(orders, "stored by 0.3")
-		}
 		partitions := 1
 		if slices.ContainsFunc(c.records, func(r keyed) bool { return r.partition > 0 }) {
 			orders, partitions = append(orders, "partition 0 first", "partition 1 first"), 2
@@ -117,11 +113,7 @@ func (c *tableCase) run(
 	}
 	m := start()
 	text := `{"name":"q","source":{"topic":"in","table":` + c.table + `}` + c.rest + `}`
-	if order == "stored by 0.3" {
-		m.storeSpec(legacy.Release03, text)
-	} else {
-		m.create(text)
-	}
+	m.create(text)
 	for pass := range int32(2) {
 		for i, r := range c.records {
 			due := map[string]int32{"partition 0 first": r.partition, "partition 1 first": 1 - r.partition}[order]

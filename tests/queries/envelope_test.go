@@ -9,7 +9,6 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/queries/legacy"
 	"leat/queries/manage"
 	"leat/queries/plan"
 	"leat/queries/querytest"
@@ -298,29 +297,6 @@ func TestAvroChanges(t *testing.T) {
 		}
 		m.stop()
 	})
-}
-
-// TestTypesOfRelease03: a query that release 0.3 stored gets the raw values.
-func TestTypesOfRelease03(t *testing.T) {
-	t.Parallel()
-	b := querytest.Bus(t, nil)
-	for _, release := range []string{legacy.Release03, legacy.Release02} {
-		p, _, problems := plan.Names{Topics: b, Semantics: plan.Semantics{Rules: legacy.Rules{RawDebeziumValues: release != ""}}}.Compile(t.Context(), []byte(`{"name":"q",`+changeTable+`}`))
-		if p == nil {
-			t.Fatal(problems)
-		}
-		d, _ := p.Sources[0].DecoderOf([]codecs.Path{{}})
-		var columns codecs.Columns
-		d.Decode([][]byte{[]byte(jsonChange(orderColumns, "c", "null", orders[0]))}, &columns)
-		want := strings.Replace(orders[0], `{"scale":2,"value":"BOI="}`, "12.50", 1)
-		if got := string(codecs.AppendJSON(nil, columns.Cols[0].Value(0))); got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
-		current := querytest.Plan(t, b, `{"name":"q",`+changeTable+`}`)
-		if current.Sources[0].FormatID == p.Sources[0].FormatID {
-			t.Error("queries of both dialects share their decoded records")
-		}
-	}
 }
 
 // TestSinkSchemaAndEnvelope: the types in an envelope may change, so they are no reason to refuse the schema of a sink.

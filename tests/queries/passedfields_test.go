@@ -198,19 +198,18 @@ func TestTimesKeepTheirUnitWhenTheyBecomeNullable(t *testing.T) {
 	})
 }
 
-// The state of a query that release 0.6 has stored has no details, see legacy.Rules.NoDetailsInState.
-func TestQueriesOf06HaveDetailsOnlyWithoutState(t *testing.T) {
+// TestDetailsAreDecodedForSinks: values have details if the sink can store them, whether or not the query has state.
+func TestDetailsAreDecodedForSinks(t *testing.T) {
 	t.Parallel()
 	registry := formatstest.New()
 	registry.Put("in-value", "AVRO", avroRecordOf(tripFields))
 	names := plan.Names{Topics: querytest.Bus(t, nil), Formats: formats.New(registry), SinkKinds: connectors.SinkKinds()}
-	names.NoDetailsInState = true
 	const sink = `,"sink":{"topic":"out","format":"avro"}`
 	for members, want := range map[string]bool{
 		`"source":{"topic":"in"}`:                                                                false,
 		`"source":{"topic":"in"},"filter":"id > 0"` + sink:                                       true,
-		`"source":{"topic":"in","table":{"key":"id"}}` + sink:                                    false,
-		`"source":{"topic":"in"},"window":{"tumbling":"1h"},"aggregate":{"a":"last(at)"}` + sink: false,
+		`"source":{"topic":"in","table":{"key":"id"}}` + sink:                                    true,
+		`"source":{"topic":"in"},"window":{"tumbling":"1h"},"aggregate":{"a":"last(at)"}` + sink: true,
 	} {
 		p, _, problems := names.Compile(t.Context(), []byte(`{"name":"q",`+members+`}`))
 		if len(problems) > 0 {

@@ -4,13 +4,13 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/queries/legacy"
+	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/stored/catalogue"
 )
 
-// TestProduceTimeByRelease: the bare name keeps the meaning that it had in the release that stored the spec. The
-// functions never read a field.
-func TestProduceTimeByRelease(t *testing.T) {
+// TestProduceTime: the bare name reads the field if the record has one. The functions never read a field.
+func TestProduceTime(t *testing.T) {
 	t.Parallel()
 	const (
 		plain  = `"source":{"topic":"in"},"select":{"p":"produce_time"}`
@@ -21,26 +21,20 @@ func TestProduceTimeByRelease(t *testing.T) {
 			`"t":"left.produce_time()"}`
 	)
 	for _, c := range []struct {
-		release, members string
-		want             []string
+		members string
+		want    []string
 	}{
-		{legacy.Release02, plain, []string{`{"p":5}`, `{"p":null}`}},
-		{legacy.Release03, plain, []string{`{"p":5}`, `{"p":70}`}},
-		{legacy.CurrentRelease, plain, []string{`{"p":5}`, `{"p":70}`}},
-		{legacy.Release02, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
-		{legacy.Release03, tested, []string{`{"p":5,"none":false}`, `{"p":70,"none":false}`}},
-		{legacy.CurrentRelease, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
-		{legacy.CurrentRelease, `"source":{"topic":"in","filter":"not has(produce_time)"}`, []string{`{"id":2}`}},
-		{legacy.CurrentRelease, `"source":{"topic":"in"},"filter":[{"field":"produce_time","op":"in","value":[1,null]}]`,
+		{plain, []string{`{"p":5}`, `{"p":70}`}},
+		{tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
+		{`"source":{"topic":"in","filter":"not has(produce_time)"}`, []string{`{"id":2}`}},
+		{`"source":{"topic":"in"},"filter":[{"field":"produce_time","op":"in","value":[1,null]}]`,
 			[]string{`{"id":2}`}},
-		{legacy.Release02, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
-		{legacy.CurrentRelease, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
-		{legacy.Release02, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":null,"t":70}`}},
-		{legacy.CurrentRelease, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":70,"t":70}`}},
-		{legacy.Release03, `"source":{"topic":"in","until":"end"},"group_by":[{"x":""}],"window":{"tumbling":100},` +
+		{calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
+		{joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":70,"t":70}`}},
+		{`"source":{"topic":"in","until":"end"},"group_by":[{"x":""}],"window":{"tumbling":100},` +
 			`"aggregate":{"n":"count()"},"select":{"n":"n"}`, []string{`{"n":1}`, `{"n":1}`}},
 	} {
-		t.Run(c.release, func(t *testing.T) {
+		t.Run("", func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				t.Log(c.members)
@@ -49,7 +43,7 @@ func TestProduceTimeByRelease(t *testing.T) {
 				querytest.Append(t, b, 0, `{"id":1,"produce_time":5,"append_time":6}`, `{"id":2}`)
 				m := startManager(t, b, "one")
 				defer m.stop()
-				m.storeSpec(c.release, `{"name":"q",`+c.members+`}`)
+				m.storeSpec(catalogue.NewStamp(plan.Semantics{}), `{"name":"q",`+c.members+`}`)
 				m.wantResults(c.want...)
 			})
 		})

@@ -12,8 +12,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/log"
-	"leat/log/bus"
-	"leat/queries/legacy"
+	"leat/queries/plan"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/querytest/fetchtest"
 	"leat/queries/results/view"
@@ -59,7 +58,9 @@ func (m *managed) pushed(name string) string {
 	return strings.Join(found, "; ")
 }
 
-// TestPushedFilters checks which conjuncts are pushed, and compares each query with the same one of release 0.3.
+var keepsFilters = catalogue.NewStamp(plan.Semantics{Choices: plan.Choices{KeepsFilters: true}})
+
+// TestPushedFilters checks which conjuncts are pushed, and compares each query with one that pushes none.
 func TestPushedFilters(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -86,10 +87,10 @@ func TestPushedFilters(t *testing.T) {
 			b, random := tablesABC(t), rand.New(rand.NewPCG(seed, 0))
 			m := startManager(t, b, "one")
 			defer func() { m.stop() }()
-			m.storeSpec(legacy.Release03, joinOfThree("q", c.first, c.second, c.filter))
+			m.storeSpec(keepsFilters, joinOfThree("q", c.first, c.second, c.filter))
 			m.create(joinOfThree("new", c.first, c.second, c.filter))
 			if got, old := m.pushed("new"), m.pushed("q"); got != c.pushed || old != "" {
-				t.Errorf("%+v: pushed %q, and %q for release 0.3", c, got, old)
+				t.Errorf("%+v: pushed %q, and %q with KeepsFilters", c, got, old)
 			}
 			for round := range 12 {
 				writeRandomRows(t, b, random, []string{"a", "b", "c"}[round%3])
@@ -151,29 +152,15 @@ func (m *managed) outcome(name string) (list []string) {
 	return list
 }
 
-// storeBeside03 stores the query "q" as releases 0.4 and 0.5 did while the cluster had a node of release 0.3.
-func (m *managed) storeBeside03(text string) {
-	m.t.Helper()
-	err := m.catalogue.Change(m.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		v := catalogue.Version{
-			ID: ids.Next(), Spec: []byte(text), Shard: m.bus.NewShard(""), Stamp: catalogue.Stamp{Release: "0.4", Sessions: 1, KeyColumn: true},
-		}
-		return false, catalogue.Put(t, catalogue.Entry{Name: "q", Version: v})
-	})
-	if err != nil {
-		m.t.Fatal(err)
-	}
-}
-
-// TestPushedFiltersAndUpgrades: a query that was created beside a node of release 0.3 has all rows in the state of its
-// join. So it pushes nothing until it is rebuilt. A filter is never edited in place.
+// TestPushedFiltersAndUpgrades: a query with Choices.KeepsFilters has all rows in the state of its join. So it pushes
+// nothing until it is rebuilt. A filter is never edited in place.
 func TestPushedFiltersAndUpgrades(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := tablesABC(t)
 		m := startManager(t, b, "one")
 		defer m.stop()
-		m.storeBeside03(joinOfThree("q", "", "", "left.x == 1"))
+		m.storeSpec(keepsFilters, joinOfThree("q", "", "", "left.x == 1"))
 		if got := m.pushed("q"); got != "" {
 			t.Errorf("after the upgrade: %s", got)
 		}
@@ -200,7 +187,7 @@ func TestTableCreatedDuringAnUpgrade(t *testing.T) {
 		b := tablesABC(t)
 		m := startManager(t, b, "one")
 		defer m.stop()
-		m.storeBeside03(fmt.Sprintf(spec, "q", ""))
+		m.storeSpec(keepsFilters, fmt.Sprintf(spec, "q", ""))
 		m.create(fmt.Sprintf(spec, "after", ""))
 		if _, _, _, err := m.Changes.Edit(t.Context(), fmt.Appendf(nil, spec, "q", `,"results":{"ttl":"1d"}`)); err != nil {
 			t.Fatal(err)

@@ -13,11 +13,14 @@ import (
 	"leat/codecs/formatstest"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/querytest/fetchtest"
 	"leat/queries/results/view"
+	"leat/queries/sink"
 )
 
 const idKeySchema = `{"type":"record","name":"Key","fields":[{"name":"id","type":"long"}]}`
@@ -124,17 +127,6 @@ func TestTableHasARowForEachRecordKey(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestRecordKeysOfRelease06(t *testing.T) {
-	t.Parallel()
-	withKeys(t, "stored", func(t *testing.T, s *keyScene) {
-		s.put("in", `{"at":1700000000.123456781}`, `{"n":1}`)
-		s.createAs06(named("q", `"source":{"topic":"in","table":true}`))
-		s.restart()
-		s.put("in", `{"at":1700000000.123456782}`, `{"n":2}`)
-		s.wantView(`{"n":2}`)
-	})
 }
 
 func TestValuesOfKeys(t *testing.T) {
@@ -335,34 +327,37 @@ func TestPlainProtobufKeepsKeysApart(t *testing.T) {
 	}
 }
 
-// TestTextOfBinaryKeys checks _key in exports and files, and the keys of subscriptions.
+// TestTextOfBinaryKeys checks _key in exports and files, and the keys of subscriptions. Files that were begun with
+// U+FFFD in _key continue so, also after a rebuild.
 func TestTextOfBinaryKeys(t *testing.T) {
 	t.Parallel()
-	for _, stored06 := range []bool{false, true} {
+	for _, lossyFiles := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			l, s := newLake(t), &keyScene{log: querytest.Bus(t, nil)}
-			check := func(text string) {
+			check := func(text string, lossy bool) {
 				t.Helper()
-				if text == "" || strings.Contains(text, "x00ff") == stored06 {
-					t.Errorf("stored by release 0.6 is %t, and the key is in %q", stored06, text)
+				if text == "" || strings.Contains(text, "x00ff") == lossy {
+					t.Errorf("lossy is %t, and the key is in %q", lossy, text)
+				}
+			}
+			if lossyFiles {
+				progress := bus.Doc{Key: sink.ProgressKey("1", output.Results), Value: []byte(`{"adds_key":true}`)}
+				if _, err := s.log.Transact(t.Context(), bus.Txn{Shard: s.log.NewShard(""), Puts: []bus.Doc{progress}}); err != nil {
+					t.Fatal(err)
 				}
 			}
 			s.managed = l.start(t, s.log)
 			spec := toFiles(`,"table":true},"select":{"v":"v"}`, `,"every":"1s"`)
-			if stored06 {
-				s.createAs06(spec)
-			} else {
-				s.create(spec)
-			}
+			s.create(spec)
 			s.stop()
 			s.managed = l.start(t, s.log)
 			defer s.stop()
 			s.put("in", "\x00\xff", `{"v":1}`)
 			s.wantView(`{"v":1}`)
-			check(strings.Join(l.rowsIn(t, "q"), ""))
+			check(strings.Join(l.rowsIn(t, "q"), ""), lossyFiles)
 			rows, _ := fetchtest.Results(s.Logs, "q", 0, 1)
 			rows.Mark()
-			check(string(rows.Rows[0]))
+			check(string(rows.Rows[0]), false)
 			changes, err := s.Views.FollowView(t.Context(), "q", view.Order{}, "")
 			if err != nil {
 				t.Fatal(err)
@@ -373,7 +368,7 @@ func TestTextOfBinaryKeys(t *testing.T) {
 				return nil
 			})
 			changes.Close()
-			check(key)
+			check(key, false)
 			if _, err := s.rebuild(strings.Replace(spec, `"v"}`, `"v + 1"}`, 1)); err != nil {
 				t.Fatal(err)
 			}

@@ -11,7 +11,6 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/log/bus"
-	"leat/queries/legacy"
 	"leat/queries/manage"
 	"leat/queries/querytest"
 	"leat/queries/spec"
@@ -19,13 +18,10 @@ import (
 )
 
 // storeSpec puts a query "q" into the catalogue without checks, as an older release may have stored it.
-func (m *managed) storeSpec(release, text string) {
+func (m *managed) storeSpec(stamp catalogue.Stamp, text string) {
 	m.t.Helper()
 	err := m.catalogue.Change(m.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		v := catalogue.Version{ID: ids.Next(), Spec: json.RawMessage(text), Shard: m.bus.NewShard(""), Stamp: catalogue.Stamp{Release: release}}
-		if release != legacy.Release02 {
-			v.Sessions = legacy.CurrentSessions
-		}
+		v := catalogue.Version{ID: ids.Next(), Spec: json.RawMessage(text), Shard: m.bus.NewShard(""), Stamp: stamp}
 		return false, catalogue.Put(t, catalogue.Entry{Name: "q", Version: v})
 	})
 	if err != nil {
@@ -55,7 +51,7 @@ func TestResendIsNeverRefused(t *testing.T) {
 				}
 				m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
 				m.stop()
-				m.storeSpec(legacy.Release02, `{"name":"q",`+members+`}`)
+				m.storeSpec(catalogue.Stamp{}, `{"name":"q",`+members+`}`)
 				checkResend(t, m, members, reason)
 			})
 		})

@@ -3,16 +3,12 @@ package queries
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
-	"leat/log/bus"
-	"leat/queries/legacy"
 	"leat/queries/results/view"
 	"leat/queries/source/store"
-	"leat/queries/stored/catalogue"
 )
 
 // The results in this file are those of Postgres, in the notation of a source.
@@ -302,73 +298,21 @@ func TestMistakesWithTimes(t *testing.T) {
 	})
 }
 
-// storeAs04 puts a query into the catalogue as release 0.4 does.
-func (s *sourceScene) storeAs04(text string) {
-	s.t.Helper()
-	p, _, problems := s.Changes.CompileSpec(s.t.Context(), []byte(text))
-	if problems != nil {
-		s.t.Fatal(problems)
-	}
-	reads := slices.Clone(p.Reads())
-	for i := range reads {
-		if w, err := s.catalogue.Find(reads[i].Name); err == nil && reads[i].ExactKey != nil {
-			described, err := s.asWriter(w)
-			s.check(err)
-			reads[i].Key, reads[i].ExactKey = described.Key, nil
-		}
-	}
-	s.check(s.catalogue.Change(s.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		return false, catalogue.Put(t, catalogue.Entry{Name: p.Name, Version: catalogue.Version{
-			ID: ids.Next(), Spec: json.RawMessage(text), Shard: s.bus.NewShard(""), Tables: p.SourceTables(), Reads: reads,
-			Stamp: catalogue.Stamp{Release: legacy.CurrentRelease, Sessions: legacy.CurrentSessions},
-		}})
-	}))
-}
-
-// TestRebuildCorrectsArithmetic: a stored query keeps the results of release 0.4 until it is rebuilt with the same
-// spec.
-func TestRebuildCorrectsArithmetic(t *testing.T) {
+// TestArithmeticOverTables: intervals are grouped and ordered by value, and small quotients keep their digits.
+func TestArithmeticOverTables(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ members, of04, corrected string }{
-		{`"filter":"id == 3","select":{"x":"at + span"}`,
-			`{"x":"2026-01-31T00:00:00.000000ZP1D"}`, `{"x":"2026-02-01T00:00:00.000000Z"}`},
-		{`"aggregate":{"x":"max(span)","n":"count_distinct(span)"}`, `{"x":"PT2H","n":4}`, `{"x":"P1M1DT2H","n":3}`},
-		{`"filter":"id == 1","select":{"x":"decimal(id) / 3000000"}`, `{"x":0}`, `{"x":0.000000333333}`},
-		{`"filter":"id == 1","select":{"x":"day ?? at"}`, `{"x":"2026-01-31"}`, `{"x":"2026-01-31T00:00:00.000000Z"}`},
-		{`"group_by":["span"],"aggregate":{"n":"count()"},"having":"n > 1"`, "", `{"span":"P1D","n":2}`},
-		{`"filter":"id == 1","select":{"x":"id / 4"}`, `{"x":0.25}`, `{"x":0.25}`},
+	for members, want := range map[string]string{
+		`"filter":"id == 3","select":{"x":"at + span"}`:                    `{"x":"2026-02-01T00:00:00.000000Z"}`,
+		`"aggregate":{"x":"max(span)","n":"count_distinct(span)"}`:         `{"x":"P1M1DT2H","n":3}`,
+		`"filter":"id == 1","select":{"x":"decimal(id) / 3000000"}`:        `{"x":0.000000333333}`,
+		`"filter":"id == 1","select":{"x":"day ?? at"}`:                    `{"x":"2026-01-31T00:00:00.000000Z"}`,
+		`"group_by":["span"],"aggregate":{"n":"count()"},"having":"n > 1"`: `{"span":"P1D","n":2}`,
+		`"filter":"id == 1","select":{"x":"id / 4"}`:                       `{"x":0.25}`,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, text := newTimesScene(t), named("q", `"source":`+timesTable+`,`+c.members)
-			s.storeAs04(text)
-			s.wantTable("q", strings.Fields(c.of04)...)
-			if existing, err := s.rebuild(text); err != nil || existing {
-				t.Fatalf("%s: existing %t, error %v", c.members, existing, err)
-			}
-			s.wantTable("q", c.corrected)
+			s := newTimesScene(t)
+			s.create(named("q", `"source":`+timesTable+`,`+members))
+			s.wantTable("q", want)
 		})
 	}
-}
-
-// TestRebuildOfRelease04: a rebuild warns about the fields that get a type, and resending the stored spec still cancels
-// it.
-func TestRebuildOfRelease04(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s := newTimesScene(t)
-		text := named("q", `"source":`+timesTable+`,"filter":"id == 1","select":{"x":"day ?? at","day":"day"}`)
-		s.storeAs04(text)
-		s.check(s.Changes.Pause(t.Context(), "q")) // so that no rebuild replaces it
-		for x, want := range map[string]int{"day ?? at": 1, "string(day) ?? string(at)": 0} {
-			other := strings.NewReplacer("day ?? at", x, "id == 1", "id == 2").Replace(text)
-			_, warnings, _, err := s.Changes.Rebuild(t.Context(), []byte(other))
-			if err != nil || len(warnings) != want+1 || !strings.Contains(warnings[want], "paused") ||
-				want > 0 && !strings.Contains(warnings[0], `"x" had no type`) {
-				t.Errorf("%s: warnings %q, error %v", x, warnings, err)
-			}
-		}
-		if _, err := s.rebuild(text); err != nil || s.status("q").Rebuild != nil {
-			t.Errorf("the stored spec has not ended the rebuild: error %v", err)
-		}
-	})
 }

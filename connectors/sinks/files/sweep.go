@@ -41,8 +41,7 @@ func (t *writer) identify(ctx context.Context) error {
 		t.identity = sink.Identity{Partial: true}
 		return nil
 	case t.isNew:
-		t.saved.AddsKey = id.Partial
-		t.saved.HexKeys = t.saved.AddsKey && !t.LossyKeyText
+		t.saved.AddsKey, t.saved.HexKeys = id.Partial, id.Partial
 	}
 	t.identity, t.saved.Keyless = *id, id.Partial && !t.saved.AddsKey && id.InDeletions != nil
 	return nil

@@ -233,7 +233,7 @@ func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 	}
 	s.meta = fields.Meta
 	keyFormat, _ := fields.Format.(recordkey.Format)
-	s.keys = recordkey.NewReader(keyFormat, false)
+	s.keys = recordkey.NewReader(keyFormat)
 	if filter != nil {
 		s.filter = filter.WithColumns(fields.Place).Filter()
 	}

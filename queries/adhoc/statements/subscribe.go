@@ -183,7 +183,7 @@ func (s *subscriber) change(c view.Change) error {
 	var members [][]byte
 	for i, part := range s.table.Writer.Key {
 		path, _ := codecs.ParsePath(part.Path) // a hidden member has none
-		if i < len(values) && s.table.Writer.ExactKey == nil && s.table.ColumnAt(path) != nil {
+		if i < len(values) && s.table.ColumnAt(path) != nil {
 			members = append(members, append(append(codecs.AppendJSONString(nil, path.Steps()[0].Member), ':'), values[i]...))
 		}
 	}

@@ -33,11 +33,10 @@ func SinkKey(to sink.Sink) string { return string(to.Log) + " " + to.String() }
 
 // Monitor records what the job and the sinks of a run are doing. It is safe for concurrent use.
 type Monitor struct {
-	query    Subject
-	clock    bus.Clock
-	records  atomic.Pointer[recordWatch] // may be nil
-	warnings atomic.Pointer[[]string]    // see Warn
-	plan     atomic.Pointer[plan.Plan]   // nil before the first job
+	query   Subject
+	clock   bus.Clock
+	records atomic.Pointer[recordWatch] // may be nil
+	plan    atomic.Pointer[plan.Plan]   // nil before the first job
 
 	mu         sync.Mutex
 	activity   activity.Activity
@@ -175,9 +174,6 @@ func (m *Monitor) HasCaughtUp() bool {
 	return m.rested || m.ended
 }
 
-// Warn sets the warnings that hold for as long as the job has its plan.
-func (m *Monitor) Warn(warnings []string) { m.warnings.Store(&warnings) }
-
 // WarnOfView sets the warning about the size of the query's view; "" if there is none.
 func (m *Monitor) WarnOfView(text string) {
 	m.mu.Lock()
@@ -189,9 +185,6 @@ func (m *Monitor) WarnOfView(text string) {
 func (m *Monitor) Report() (r Report) {
 	if w := m.records.Load(); w != nil {
 		r.Warnings = slices.Clone(*w.warnings.Load())
-	}
-	if w := m.warnings.Load(); w != nil {
-		r.Warnings = append(r.Warnings, *w...)
 	}
 	now := m.clock.Now()
 	m.mu.Lock()

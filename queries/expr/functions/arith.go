@@ -20,11 +20,10 @@ const (
 	Div
 	Mod
 	Pow
-	ShortDiv // Div with decimal.Number.ShortQuo
 )
 
 // String returns the operator as it is written.
-func (op Operator) String() string { return [...]string{"+", "-", "*", "/", "%", "**", "/"}[op] }
+func (op Operator) String() string { return [...]string{"+", "-", "*", "/", "%", "**"}[op] }
 
 var (
 	errDivision = errors.New("division by zero")
@@ -57,7 +56,7 @@ func (op Operator) Apply(a, b codecs.Value) (codecs.Value, error) {
 	case op == Pow:
 	case exact:
 		return decimals(op, a, b)
-	case op != Div && op != ShortDiv && a.Kind != codecs.Float && b.Kind != codecs.Float:
+	case op != Div && a.Kind != codecs.Float && b.Kind != codecs.Float:
 		return bigIntegers(op, a, b)
 	}
 	return floats(op, a.AsFloat(), b.AsFloat())
@@ -73,7 +72,7 @@ func decimals(op Operator, a, b codecs.Value) (codecs.Value, error) {
 	if err != nil {
 		return codecs.Value{}, err
 	}
-	if (op == Div || op == ShortDiv || op == Mod) && y.Sign() == 0 {
+	if (op == Div || op == Mod) && y.Sign() == 0 {
 		return codecs.Value{}, errDivision
 	}
 	switch op {
@@ -85,8 +84,6 @@ func decimals(op Operator, a, b codecs.Value) (codecs.Value, error) {
 		x = x.Mul(y)
 	case Div:
 		x = x.Quo(y)
-	case ShortDiv:
-		x = x.ShortQuo(y)
 	default:
 		x = x.Rem(y)
 	}
@@ -140,7 +137,7 @@ func floats(op Operator, x, y float64) (codecs.Value, error) {
 		return finite(x - y)
 	case Mul:
 		return finite(x * y)
-	case Div, ShortDiv, Mod:
+	case Div, Mod:
 		if y == 0 {
 			return codecs.Value{}, errDivision
 		}

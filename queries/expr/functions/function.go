@@ -10,7 +10,6 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/legacy"
 )
 
 // Function is a function of expressions. Unless Nulls is set, a null argument makes the result null without a call.
@@ -28,11 +27,6 @@ type Function struct {
 	Elements bool
 	// Eval is a One, Two, Three, Many, Prepare or Each. It is nil if the compiler makes operators or fields of a call.
 	Eval any
-	// LegacyEval, which may be nil, takes the place of Eval in queries for whose rules LegacyIf is true.
-	LegacyEval any
-	LegacyIf   func(legacy.Rules) bool
-	// AlwaysBytes means that a binary argument is passed as bytes even with legacy.Rules.Base64Bytes.
-	AlwaysBytes bool
 	// Work is the number of steps for each byte of the arguments, in the sense of dataflow.MaxRowWork; 0 = 1.
 	Work int
 	// Type returns the type of the result for arguments that are not null. The second argument of an Each is the
@@ -64,10 +58,9 @@ const CallWork = 16
 
 // Call is what is known of a call before it runs.
 type Call struct {
-	Args   []codecs.Value   // the literals; Missing for the argument that is none
-	Zone   *time.Location   // zone of times in text that name none; nil = there is none
-	Rules  codecs.ZoneRules // of the zones that the call names
-	Legacy legacy.Rules     // that the query keeps
+	Args  []codecs.Value   // the literals; Missing for the argument that is none
+	Zone  *time.Location   // zone of times in text that name none; nil = there is none
+	Rules codecs.ZoneRules // of the zones that the call names
 	// Warn reports something in the literals that is valid, but probably not meant.
 	Warn func(text string)
 }

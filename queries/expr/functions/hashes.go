@@ -30,7 +30,7 @@ func hashFunction(name, also string, begin func() hash.Hash) *Function {
 	}
 	return &Function{
 		Name: name, Also: also, Args: []Arg{{Name: "x", Kinds: KindText | KindBytes | KindInt, IsBinary: true}},
-		Result: KindText, Eval: One(eval), Work: 4, AlwaysBytes: true,
+		Result: KindText, Eval: One(eval), Work: 4,
 		Doc: "the hash of a string, of bytes or of an integer's digits, in hexadecimal, like SQL's `md5(x)` and " +
 			"`encode(sha256(x), 'hex')`. Hash other values as `toJSON(x)`",
 	}

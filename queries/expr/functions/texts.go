@@ -13,7 +13,6 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
-	"leat/queries/legacy"
 )
 
 // Text functions count characters, which are Unicode code points.
@@ -62,10 +61,7 @@ var texts = []*Function{
 	{Name: "words", Args: []Arg{text("s")}, Result: KindArray, Type: listOfTexts, Eval: One(words),
 		Doc: "an array of the parts between white space"},
 	{Name: "initcap", Also: "capitalize proper", Args: []Arg{text("s")}, Result: KindText,
-		Eval:       initcap(unicode.IsSpace),
-		LegacyIf:   func(r legacy.Rules) bool { return r.InitcapAtPunctuation },
-		LegacyEval: initcap(func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }),
-		Doc:        "capitalizes the first letter of each word, and lowers the others"},
+		Eval: textFunction(initcap), Doc: "capitalizes the first letter of each word, and lowers the others"},
 	{Name: "indexOf", Also: "instr strpos locate position charindex",
 		Args: []Arg{text("s"), text("t"), integer("from").optional()}, Result: KindInt, Eval: Three(indexOf), Doc: found},
 	{Name: "lastIndexOf", Args: []Arg{text("s"), text("t")}, Result: KindInt, Eval: position(strings.LastIndex),
@@ -172,18 +168,16 @@ func textsOf(parts iter.Seq[string]) (codecs.Value, error) {
 }
 
 // initcap returns the function that gives each word a capital in front, and small letters otherwise.
-func initcap(separates func(rune) bool) One {
-	return textFunction(func(s string) string {
-		inside := false
-		return strings.Map(func(r rune) rune {
-			before := inside
-			inside = !separates(r)
-			if before {
-				return unicode.ToLower(r)
-			}
-			return unicode.ToUpper(r)
-		}, s)
-	})
+func initcap(s string) string {
+	inside := false
+	return strings.Map(func(r rune) rune {
+		before := inside
+		inside = !unicode.IsSpace(r)
+		if before {
+			return unicode.ToLower(r)
+		}
+		return unicode.ToUpper(r)
+	}, s)
 }
 
 func reverse(x codecs.Value) (codecs.Value, error) {

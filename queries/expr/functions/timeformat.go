@@ -26,7 +26,7 @@ var timeFormats = []*Function{
 
 // pattern compiles the format of a call, which is its second argument, and warns about what is probably a mistake.
 func (c *Call) pattern(reading bool) (*timepattern.Pattern, error) {
-	p, err := timepattern.Compile(c.Args[1].Str, c.Legacy.SimpleTimePatterns)
+	p, err := timepattern.Compile(c.Args[1].Str)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func parseTime(c Call) (Prepared, error) {
 // typeOfParsed returns the type of parse_time, which is a time of day if the format has no date.
 func typeOfParsed(args []Operand) *codecs.Type {
 	t := &codecs.Type{Kinds: KindInt.Set(), Logical: codecs.LogicalTimestamp}
-	if p, err := timepattern.Compile(args[1].Literal.Str, false); err == nil && !p.HasDate() {
+	if p, err := timepattern.Compile(args[1].Literal.Str); err == nil && !p.HasDate() {
 		t.Logical = codecs.LogicalTime
 	}
 	return t

@@ -149,7 +149,7 @@ func (c *compiler) compileWith(
 	for _, writer := range monitor.WritersByEventTime(ctx, c.catalogue, p) {
 		w = append(w, names.WriterWarnings(ctx, writer)...)
 	}
-	return p, compact.Bytes(), append(w, c.catalogue.LegacyWarnings(ctx, p)...), nil
+	return p, compact.Bytes(), w, nil
 }
 
 // versionOf returns the catalogue.Version to store for a spec. text is the compacted spec, and p is its plan. The

@@ -139,14 +139,14 @@ func (s *Service) Validate(ctx context.Context, body []byte) (spec.Warnings, err
 		_, warnings, _, err := s.handleResentCreate(ctx, body, err)
 		return warnings, err
 	}
-	p, warnings, problems := s.CompileSpec(ctx, body)
+	_, warnings, problems := s.CompileSpec(ctx, body)
 	if len(problems) > 0 {
 		f := *problems.Fault()
 		f.Code = spec.CodeInvalid
 		_, warnings, _, err := s.handleResentCreate(ctx, body, &f)
 		return warnings, err
 	}
-	return append(warnings, s.catalogue.LegacyWarnings(ctx, p)...), nil
+	return warnings, nil
 }
 
 // CompileSpec plans the spec of a new query. It stores nothing.

@@ -44,7 +44,7 @@ func (s *Service) planReplacement(
 	rebuilt, err := s.rebuiltDependents(q, v.Handover)
 	f.minor = append(rebuilt, f.minor...)
 	built := q.WithVersion(*v, catalogue.Building)
-	f.warnings = slices.Concat(f.all().Warnings(q.Name), s.typeWarnings(ctx, q, next), keptKeysWarning(q, built),
+	f.warnings = slices.Concat(f.all().Warnings(q.Name), s.compiler.formerLabels(ctx, q, next), keptKeysWarning(q, built),
 		tableKeyWarning(q, built))
 	if next.HasLookup() && !next.IsStateless() {
 		f.warnings = append(f.warnings, lookupsRepeated)
@@ -58,7 +58,7 @@ func (s *Service) planRebuild(ctx context.Context, q, built *catalogue.Query, ne
 	f := plannedLosses{
 		action:   fmt.Sprintf("rebuilding query %q", q.Name),
 		losses:   append(s.losses.WithReaders(q, built), bySchemas...),
-		warnings: slices.Concat(s.losses.Warnings(q, built), bySchemas.Warnings(q.Name), s.typeWarnings(ctx, q, next)),
+		warnings: slices.Concat(s.losses.Warnings(q, built), bySchemas.Warnings(q.Name), s.compiler.formerLabels(ctx, q, next)),
 	}
 	if q.Paused {
 		f.warnings = append(f.warnings, "the query is paused, so the rebuild waits until it is resumed")

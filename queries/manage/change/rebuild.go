@@ -38,7 +38,7 @@ func (r *request) prepareRebuild(
 ) (done bool, err error) {
 	building := r.rebuildOf(q)
 	builds := building != nil && building.Handover == nil && r.isNext(ctx, building) &&
-		r.placer.onRequestedNode(ctx, building) && !correctsResults(ctx, r.plan, building)
+		r.placer.onRequestedNode(ctx, building)
 	if builds && !r.statuses.HasFailed(building) {
 		r.existing, r.rebuilds, r.lost = true, true, r.losses.WithReaders(q, building)
 		return putText(t, q, r.body)
@@ -64,7 +64,7 @@ func (r *request) prepareRebuild(
 	r.lost = f.losses
 	switch err := f.check(ctx, rebuildRemedy(q, built, f)); {
 	case err == nil, hasSpecOf(q.Rebuild, built) && q.Rebuild.Handover == nil && shard == q.Rebuild.Shard: // a retry
-	case r.onlyResends(ctx, q, built, next) && f.losses.Err() == nil:
+	case r.onlyResends(ctx, q, built) && f.losses.Err() == nil:
 		r.existing, r.notes = true, notRebuiltWarning(err)
 		if spec.Differences(q.Spec, r.text) == nil {
 			e.Text = originalText(r.body)
@@ -78,11 +78,6 @@ func (r *request) prepareRebuild(
 	return false, catalogue.Put(t, e)
 }
 
-// typeWarnings returns the warnings about types and enum labels that differ in next, a new plan for q.
-func (s *Service) typeWarnings(ctx context.Context, q *catalogue.Query, next *plan.Plan) spec.Warnings {
-	return append(retypedFields(ctx, s.catalogue, q, next), s.compiler.formerLabels(ctx, q, next)...)
-}
-
 // rebuildRemedy returns the call that changes q without sending rows twice, or "" if it would not help.
 func rebuildRemedy(q, built *catalogue.Query, f plannedLosses) string {
 	if len(f.losses.Lost()) > 0 || built.Shard != q.Shard || hasSpecOf(q, built) {
@@ -91,10 +86,9 @@ func rebuildRemedy(q, built *catalogue.Query, f plannedLosses) string {
 	return howto.ChangeWithSpec.For(q.Name) + " sends no row twice"
 }
 
-// onlyResends reports whether a request for built, a new version of q with the plan next, would change nothing.
-func (s *Service) onlyResends(ctx context.Context, q, built *catalogue.Query, next *plan.Plan) bool {
-	return hasSpecOf(q, built) && built.Shard == q.Shard && !correctsResults(ctx, next, q) &&
-		!s.isStoppedByMigration(ctx, q)
+// onlyResends reports whether a request for built, a new version of q, would change nothing.
+func (s *Service) onlyResends(ctx context.Context, q, built *catalogue.Query) bool {
+	return hasSpecOf(q, built) && built.Shard == q.Shard && !s.isStoppedByMigration(ctx, q)
 }
 
 // isStoppedByMigration is tablesHaveChanged for the stored plan of q. It is false if q does not compile.

@@ -84,7 +84,6 @@ func (c *compiler) recompileWith(
 	s := q.Semantics()
 	s.Choices = plan.Choices{OrderedJoins: s.Choices.OrderedJoins && newVersion.Handover != nil}
 	newVersion.Stamp = catalogue.NewStamp(s)
-	s.Rules = newVersion.Rules()
 	names.Existing, names.Semantics, names.Others = true, s, newVersion.Reads
 	if tableDefs != q.SQL { // a redefined view may read upstream queries that q did not read before
 		names.Others = pinnedResolver{newVersion.Reads, c.resolver(ctx)}

@@ -336,8 +336,7 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 
 // addStoredWarnings adds the warnings that follow from the catalogue entry of q.
 func (sr *Reader) addStoredWarnings(s *Status, q *catalogue.Query) {
-	s.Warnings = append(slices.Clip(s.Warnings), q.KeyWarnings()...)
-	s.Warnings = append(s.Warnings, authz.CreatorWarnings(q)...)
+	s.Warnings = append(slices.Clip(s.Warnings), authz.CreatorWarnings(q)...)
 	if text := q.UpgradeWarning(); text != "" {
 		s.Warnings = append(s.Warnings, text)
 	}

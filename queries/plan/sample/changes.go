@@ -146,7 +146,7 @@ func (s *Source) noticeColumns(newest changes) (warnings spec.Warnings) {
 			warnings = append(warnings, warning)
 		}
 	}
-	if about.Row == nil && !about.IsDocument && s.Options != nil {
+	if about.Row == nil && !about.IsDocument {
 		warnings = append(warnings, s.noticeUntyped(newest)...)
 	}
 	return warnings

@@ -33,7 +33,7 @@ func bindKeptKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) bool {
 	identifies = identifies && (q.Rows.Grouped || q.Rows.OverTables())
 	// With "group_by": ["key()"], the output has a field named "key()", so the sink key is ambiguous. It means the source
 	// record's key where that key identifies the row.
-	if slices.Contains(s.Members, key.Text) && (c.Settings.Legacy.SinkKeyIsField || !identifies || q.Outputs() != nil) {
+	if slices.Contains(s.Members, key.Text) && (!identifies || q.Outputs() != nil) {
 		return false
 	}
 	topics, err := q.Rows.RecordTopics()
@@ -66,7 +66,7 @@ func checkKeptHeaders(q *lower.Query, s *sink.Sink, r *spec.Reader) {
 
 // bindKey compiles the key of a sink against the output rows.
 func bindKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) {
-	row := &OutputScope{Fields: expr.Fields{Settings: c.Settings}, Members: s.Members}
+	row := &OutputScope{Members: s.Members}
 	topics := q.Topics()
 	if len(topics) == 1 {
 		row.Zone = topics[0].Instants.Zone

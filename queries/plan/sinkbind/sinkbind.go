@@ -11,7 +11,6 @@ import (
 	"leat/internal/fault"
 	"leat/internal/suggest"
 	"leat/log/bus"
-	"leat/queries/expr"
 	"leat/queries/output"
 	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/relation"
@@ -31,7 +30,6 @@ type Config struct {
 	AsksBrokers     bool
 	Targets         TargetCheck // decides where the query may write; nil allows every target
 	Pins, SchemasOf []string
-	Settings        expr.Settings // the settings for compiling the key expressions of sinks
 	Existing        bool
 	// NoteMissingField is an optional callback. missing is true if the sink's schema lacks a field that the output rows
 	// need. It is called only for SQL queries whose inputs have Protobuf extensions.
@@ -68,7 +66,7 @@ func Bind(ctx context.Context, config Config, sources *sourcebind.Binding) Resul
 }
 
 // Parse returns the sinks of a query. Unlike Bind, it resolves only their keys, not their formats. It uses only
-// config.Kinds and config.Settings.
+// config.Kinds.
 func Parse(config Config, q *lower.Query) ([]sink.Sink, spec.Problems) {
 	r := &spec.Reader{Reporter: q.Reporter()}
 	return config.parseSinks(q, r), r.Problems()

@@ -133,7 +133,7 @@ func (b *binder) preserves(c relation.Column) bool {
 }
 
 // acceptedByPath reports whether the sink key has a field with the same path as column c, even if a lookup has
-// overwritten the column. Release 0.4 required no more, so such a sink key stays valid, but gets a warning.
+// overwritten the column. Such a sink key is valid, because the new values may be unique too, but gets a warning.
 func (b *binder) acceptedByPath(keys []spec.Field, c relation.Column) bool {
 	same := func(key spec.Field) bool { return key.Expr == "" && c.IsField() && key.Path.Equal(c.Path) }
 	if b.query.Rows.Members != nil || !slices.ContainsFunc(keys, same) {
@@ -158,6 +158,9 @@ func (b *binder) keyAdvice(to *sink.Sink, keyIndexes []int, missingIndex int) st
 		return fmt.Sprintf(`, which is not an output field: group the rows by %q`, to.Keys[0].Text)
 	case identity[missingIndex].Hidden && strings.Contains(identity[missingIndex].Name, relation.ElementIndex):
 		return `: give it a name with "index" in "unnest"`
+	case identity[missingIndex].Hidden && b.lookupOver(identity[missingIndex]) != "":
+		return fmt.Sprintf(`, but a lookup replaces the field %[1]q: give its value another name in "as", pass %[1]q on in `+
+			`"select", and use it as the key`, b.lookupOver(identity[missingIndex]))
 	case identity[missingIndex].Hidden:
 		return `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
 	case b.query.Rows.Selected().EitherKey:
@@ -182,6 +185,19 @@ func (b *binder) keyAdvice(to *sink.Sink, keyIndexes []int, missingIndex int) st
 			`"newest": "max_by(id, created)"`
 	}
 	return text
+}
+
+// lookupOver returns the name of a lookup's value that has replaced the field of a hidden key column, or "".
+func (b *binder) lookupOver(hidden relation.Column) string {
+	field := strings.Trim(hidden.Name, "()")
+	for _, stage := range b.query.Tree() {
+		for _, n := range stage.Chain() {
+			if l, is := n.Op.(relation.Lookup); is && strings.HasPrefix(field+".", l.As.Name+".") {
+				return l.As.Name
+			}
+		}
+	}
+	return ""
 }
 
 // sqlKeyAdvice returns advice on how to make the sink key of a SQL query unique. keyIndexes lists the columns that the

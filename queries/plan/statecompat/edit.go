@@ -322,7 +322,7 @@ func sameConversion(a, b *sourcebind.Source) bool {
 }
 
 // addsPairsToOrdered reports whether an edit asks a stream join to emit matches as soon as rows arrive, although the
-// query has legacy.Rules.OrderedJoins. Such a join would ignore the request and wait for the watermark.
+// query has plan.Choices.OrderedJoins. Such a join would ignore the request and wait for the watermark.
 func addsPairsToOrdered(old, next *Stage) bool {
 	return next.OrderedJoins && !next.Rows.IsTable() && next.AsksForEarlyPairs && !old.AsksForEarlyPairs
 }

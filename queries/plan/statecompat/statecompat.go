@@ -62,7 +62,7 @@ type Stage struct {
 	// ExtendsJoin means that an edit has changed the columns of the join, so its buffered rows may differ from Stored.
 	ExtendsJoin       bool
 	AsksForEarlyPairs bool // the spec asks a join to emit matches on arrival, without waiting for the watermark
-	OrderedJoins      bool // see legacy.Rules
+	OrderedJoins      bool // see plan.Choices
 }
 
 // Identity describes a step. Two plans have the same one if the step can continue with its state.

@@ -34,7 +34,7 @@ func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string)
 	if err != nil {
 		t.Fatal(err)
 	}
-	stamp.ExactKeys, stamp.PushesFilters = !p.Legacy.FalseKeys, p.PushesFilters()
+	stamp.PushesFilters = p.PushesFilters()
 	e := catalogue.Entry{Name: p.Name, CreatedMs: c.Clock.Now().UnixMilli(), Claim: &catalogue.Claim{}}
 	e.Version = catalogue.Version{
 		Spec: []byte(text), Shard: fakebus.DataShard, Zones: p.Zones(), Reads: p.Reads(), Tables: p.SourceTables(),

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"leat/codecs"
+	"leat/codecs/recordkey"
 	"leat/internal/fault"
 	"leat/internal/memory"
 	"leat/log"
@@ -375,7 +376,7 @@ func (s *Subscription) change(values []codecs.Value, row []byte) Change {
 		if !v.IsFinite() { // as null, it would be the key of another row
 			v = codecs.StringValue(fmt.Sprint(v.AsFloat()))
 		}
-		key = output.AppendKeyValue(key, v, s.query.Rules().LossyKeyText)
+		key = codecs.AppendJSON(key, recordkey.Printable(v))
 	}
 	if row != nil {
 		row = oneLine(output.Readable(row))

@@ -112,7 +112,7 @@ func (v *Views) View(ctx context.Context, name string, keys []string, windowStar
 	switch {
 	case err == nil:
 		row, empty, err = v.find(ctx, q, groups, windowStart)
-		if err == nil && row == nil && !q.Rules().UntypedTimes { // untyped times are grouped by their texts
+		if err == nil && row == nil {
 			row, err = v.findInOtherNotations(ctx, q, keys, windowStart, len(groups))
 		}
 	case windowStart == nil && isPartialKey(q.Parsed.Identity(), len(keys)):
@@ -212,7 +212,7 @@ func viewable(q *plan.Query, keys int, window bool) error {
 	}
 	if keys == 0 && fields > 0 {
 		cause := ErrNoKey
-		if q.Rows.Windowed && !window { // programs for release 0.3 get group_by from this refusal
+		if q.Rows.Windowed && !window { // clients read group_by from this refusal
 			cause = errors.New("has windows: give key for one group, or limit, order or window_start for a list")
 		}
 		return fault.New(fault.Invalid, "invalid_parameter", "query %q groups by %s, and %w", q.Name,

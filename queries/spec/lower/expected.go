@@ -88,7 +88,6 @@ func (b *binder) comparePair(source int, as string, pair [2]spec.Field, values [
 		return keyWarning(pair, names, kinds, " in the sampled records")
 	}}
 	for side, key := range keys {
-		b.noteTimes(key)
 		id, _ := values[side].Expr.Column()
 		if f, ok := b.recordField(id); ok && key == trees[side] && !expr.IsMeta(f.Path) {
 			c.Fields[side] = &f

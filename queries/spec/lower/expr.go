@@ -55,9 +55,8 @@ func (b *binder) field(rows *relation.Node, f *spec.Field) relation.Output {
 		// A stored query with a single source continues to use the whole record, which is what the empty path stands for.
 		b.Invalid(f.At, "the expression for %q is empty", f.Text)
 	default:
-		o.Expr = b.read(rows, f.At, b.pathOrWholeLag(rows, f))
+		o.Expr = b.read(rows, f.At, f.Path)
 	}
-	b.noteTimes(o.Expr.Tree.Key())
 	return o
 }
 
@@ -82,8 +81,6 @@ func (b *binder) examine(rows *relation.Node, e *expr.Expr) {
 	for _, text := range e.Warnings() {
 		b.noticeOnce(text)
 	}
-	b.stage.Divides = b.stage.Divides || e.DividesDecimals()
-	b.noteTimes(e)
 	b.examineKeys(rows, e)
 	for _, path := range e.NullTests() {
 		if f, ok := b.inRecord(ungrouped(rows), path); ok && b.stage.Inputs[f.Source].fields != nil {

@@ -95,10 +95,6 @@ func (b *binder) aggregate(a *spec.Aggregate, s expr.Scope, retracts bool) expr.
 	}
 	b.noteArrayCalls(b.rows, bound.Arg, true)
 	b.noteArrayCalls(b.rows, bound.By, true)
-	b.stage.Divides = b.stage.Divides || bound.Fn == "avg" && bound.Arg.HasDecimals()
-	if b.stage.ByValue == "" && bound.NeedsTimeTypes() {
-		b.stage.ByValue = bound.String()
-	}
 	bound.AdaptToChanges()
 	if err := bound.Check(); err != nil {
 		b.Invalid(a.At, "%v", err)

@@ -89,14 +89,9 @@ func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Jo
 		for side, rows := range sides {
 			values[side] = b.identifier(rows, &pair[side])
 			values[side].ID, _ = values[side].Expr.Column()
-			if b.Settings.Legacy.FalseKeys {
-				values[side].ID = spelledKeyColumn(rows, pair[side])
-			}
 		}
 		b.decodeKeys(sides, pair, &values)
-		if !b.Settings.Legacy.Base64Bytes {
-			values[0].Expr.Tree, values[1].Expr.Tree = expr.ComparableBytes(values[0].Expr.Tree, values[1].Expr.Tree)
-		}
+		values[0].Expr.Tree, values[1].Expr.Tree = expr.ComparableBytes(values[0].Expr.Tree, values[1].Expr.Tree)
 		op.On = append(op.On, values)
 		b.comparePair(source, j.As, pair, values)
 	}
@@ -106,4 +101,11 @@ func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Jo
 		op.Present = new(present.In(j.As))
 	}
 	return op
+}
+
+// omitsPresent reports whether the join with a source has no relation.Join.Present although its keys may be null. A
+// join with the single row of another query needs none unless it has a condition, and stored state has none.
+func (q *Query) omitsPresent(source int, j *spec.Join) bool {
+	readsQuery := func(s *spec.Source) bool { return len(s.From) == 1 && s.From[0].Writer() != nil && !s.Newest }
+	return j.Unkeyed && j.Filter == nil && (readsQuery(&q.Sources[source]) || source == 1 && readsQuery(&q.Sources[0]))
 }

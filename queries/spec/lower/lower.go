@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"leat/queries/expr"
-	"leat/queries/legacy"
 	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/sql"
@@ -36,8 +35,6 @@ type Query struct {
 	Notices  spec.Warnings // about expressions that have another meaning in other languages
 	Unequal  spec.Warnings // about pairs in "on" that are never equal
 	Expected Expected
-	Divides  bool   // the stage has a quotient or an average of decimals
-	ByValue  string // its first expression that needs the types of its times; "" if there is none
 
 	planned   []*relation.Node // the stages of Statement before Rows
 	read      []sql.Use        // its tables, in the order of these stages
@@ -46,7 +43,6 @@ type Query struct {
 
 	keyTooBig     bool
 	usesStoredKey bool // its rows may have the text of key() under another name
-	keyMistakes
 }
 
 // Catalog knows the topics that a query reads.
@@ -69,15 +65,11 @@ type Options struct {
 	Added func(stage string, aggregate int) bool
 }
 
-// Parse makes the query of a draft, and lowers it without types. It sets Steps, Rows and SQL of env. Of the rules, only
-// those of legacy.Rules.WithExactKeys apply. The query is nil only if the text is SQL or not a JSON object.
-func Parse(draft spec.Draft, env spec.Environment, bind Binder, rules legacy.Rules) (*Query, spec.Problems) {
-	o := Options{Settings: expr.Settings{Legacy: legacy.Rules{}.WithExactKeys(!rules.FalseKeys)}}
-	env.Steps, env.Rows = readHere(), newLowering(o, nil)
-	if env.Others != nil && !rules.FalseKeys {
-		env.Others = exactWriters{env.Others}
-	}
-	l := newLowering(o, nil)
+// Parse makes the query of a draft, and lowers it without types. It sets Steps, Rows and SQL of env. The query is nil
+// only if the text is SQL or not a JSON object.
+func Parse(draft spec.Draft, env spec.Environment, bind Binder) (*Query, spec.Problems) {
+	env.Steps, env.Rows = readHere(), newLowering(Options{}, nil)
+	l := newLowering(Options{}, nil)
 	env.SQL = func(s *spec.Statement) {
 		l.bound = bind(s)
 		l.bound.addSources(s)
@@ -92,8 +84,6 @@ func Parse(draft spec.Draft, env spec.Environment, bind Binder, rules legacy.Rul
 		report.AddSQL(q.SQL, q.unplanned)
 	case q.Statement != nil && !q.Flawed:
 		q.orderSources()
-	case rules.NonNullWriterKeys:
-		q.findLostRows()
 	}
 	for _, stage := range q.All {
 		if stage.keyTooBig {

@@ -30,7 +30,6 @@ var selectKind = kind{
 			b.apply(relation.Labels{Drop: relation.Column.IsSynonym})
 		}
 		b.apply(op)
-		b.findFalseKeys()
 	},
 }
 
@@ -52,7 +51,7 @@ func (b *binder) output(s *spec.Select) relation.Output {
 	if (b.rows.Grouped || b.stage.HasPattern()) && slices.Contains(b.rows.Members, s.Expr) {
 		scope := b.scope(b.rows)
 		column, t, _ := scope.Field(codecs.MemberPath(s.Expr)) // the rows have it
-		o.Expr = scope.Expr(expr.Member(scope, column, s.Expr, t), s.At)
+		o.Expr = scope.Expr(expr.Member(column, s.Expr, t), s.At)
 		return o
 	}
 	o.Expr = b.expr(b.rows, s.At, s.Expr)

@@ -75,7 +75,6 @@ func (b *binder) readStages(s *spec.Source, in *Input) *relation.Node {
 		}
 	}
 	rows := relation.New(relation.Union{}, entries...)
-	b.noteUnitedTimes(rows)
 	in.record = rows.Resolve(codecs.Path{})
 	if s.InsertOnly {
 		in.unnested = 0
@@ -107,8 +106,8 @@ func (b *binder) scan(i int, in *Input) *relation.Node {
 	in.record, in.enveloped = scan.Record, in.fields.Envelope != nil && in.fields.Envelope.Direct
 	if w := s.Writer; w != nil {
 		scan.Members, scan.OneRow = w.Members, w.OneRow
-		scan.NullableKey = mayHaveNullKey(w) && !b.Settings.Legacy.NonNullWriterKeys
-		scan.Key, b.stage.readsFalseKey = b.keyOfWriter(relation.New(scan), w), w.ExactKey != nil
+		scan.NullableKey = w.NullableKey || w.Grouped && !w.Windowed // a stored Writer may lack NullableKey
+		scan.Key = b.keyOfWriter(relation.New(scan), w)
 	} else {
 		scan.Topic = s.Topic
 		scan.Key = b.key(relation.New(scan), DeclaredKey(s))

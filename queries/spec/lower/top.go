@@ -61,8 +61,5 @@ func (b *binder) ranked(f *spec.Field) relation.Column {
 	default:
 		b.read(b.rows, f.At, path)
 	}
-	if value, err := b.rows.Value(path); err == nil {
-		b.noteTimes(value.Tree.Rank())
-	}
 	return relation.Column{ID: b.rows.Resolve(path), Name: f.Text, Path: path}
 }

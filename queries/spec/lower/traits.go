@@ -10,8 +10,6 @@ type Traits struct {
 	// StaticTypes means that the types of the columns select the casts, the aggregates and the types of the results. So
 	// the same text may get other operators when a column gets a wider type.
 	StaticTypes bool
-	// NeedsExactKeys means that the query must never run with legacy.Rules.FalseKeys.
-	NeedsExactKeys bool
 	// ReadAfterWrite means that clients typically select the results right after they have written to the sources. On
 	// another node, such a read waits for the next checkpoint.
 	ReadAfterWrite bool
@@ -19,5 +17,5 @@ type Traits struct {
 
 // statementTraits returns the traits of a query in SQL.
 func statementTraits() Traits {
-	return Traits{Optimized: true, StaticTypes: true, NeedsExactKeys: true, ReadAfterWrite: true}
+	return Traits{Optimized: true, StaticTypes: true, ReadAfterWrite: true}
 }

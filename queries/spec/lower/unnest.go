@@ -115,7 +115,7 @@ func (b *binder) unnest(m *unnestMember, level int) {
 	b.newField(m.at.Member("as"), source, m.as)
 	op := relation.Unnest{
 		Array: array, Path: m.path.Path, As: relation.NewColumn(m.as), Index: index, KeepEmpty: m.keepEmpty,
-		Checked: in.fields != nil && in.fields.Format != nil, Plain: in.fields == nil && b.Settings.Legacy.PlainUnnest,
+		Checked:  in.fields != nil && in.fields.Format != nil,
 		Renumber: in.unnested > maxShifted || m.at.Parent.Kind == codecs.Array,
 	}
 	if m.filter != nil {

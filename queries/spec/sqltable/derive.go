@@ -41,7 +41,7 @@ func OfResults(kind Kind, w *spec.Writer) *Definition {
 		d.EventTime, d.CountedTime = w.EventTime, w.CountedTime
 	}
 	// The groups of a stream with "ttl" come again, so only a window makes their key unique.
-	for i := 0; i < len(w.Key) && w.ExactKey == nil && (w.Table || w.Windowed); i++ {
+	for i := 0; i < len(w.Key) && (w.Table || w.Windowed); i++ {
 		path, _ := codecs.ParsePath(w.Key[i].Path) // a hidden member has none
 		c := d.ColumnAt(path)
 		if c == nil {

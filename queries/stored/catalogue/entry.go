@@ -59,8 +59,8 @@ type Version struct {
 	// order than those of Spec.
 	Text  string `json:"text,omitempty"`
 	Shard uint64 `json:"shard"` // of its logs and checkpoint
-	// StatefulNodes lists its operators with state, see Plan.StatefulNodes. An edit does not change it. It is not written
-	// with legacy.Rules.PositionalState.
+	// StatefulNodes lists its operators with state, see Plan.StatefulNodes. An edit does not change it. Releases up to 0.4
+	// do not write it.
 	StatefulNodes []statecompat.StatefulNode `json:"stateful_nodes,omitempty"`
 	// Edited means that the state or the rows may stem from an earlier spec. Releases up to 0.7 do not write it.
 	Edited bool `json:"edited,omitempty"`

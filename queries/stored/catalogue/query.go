@@ -129,9 +129,6 @@ func Parse(e Entry, kinds sink.Kinds) *Query {
 		if q.Sinks[i].HasSchema() {
 			q.Sinks[i].EarlierSchemas = e.EarlierSchemas
 		}
-		if q.Sinks[i].Topic != "" && names.OmitsNullSinkKeys {
-			q.Sinks[i].AllKeys = false
-		}
 	}
 	return q
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"leat/codecs/recordkey"
-	"leat/queries/legacy"
 	"leat/queries/plan"
 )
 
@@ -63,9 +62,9 @@ func NewStamp(s plan.Semantics) Stamp {
 // decodeStamp returns the revision of v, and the choices and pins of its plan.
 func (v *Version) decodeStamp() (revision int, s plan.Semantics) {
 	s = plan.Semantics{
-		Choices: v.Choices, KeySchemas: append([]string{}, v.KeySchemas...), KeySubjects: v.KeySubjects, FixedKeys: true,
+		Choices: v.Choices, KeySchemas: append([]string{}, v.KeySchemas...), KeySubjects: v.KeySubjects,
+		PlainProtobuf: v.PlainProtobuf,
 	}
-	s.PlainProtobuf = v.PlainProtobuf
 	if revision = v.PlanRevision; revision == 0 {
 		planner := lastPlanner
 		if v.SQL != nil {
@@ -80,7 +79,6 @@ func (v *Version) decodeStamp() (revision int, s plan.Semantics) {
 			revision = 1
 		}
 	}
-	s.Rules.KeepsFilters, s.Rules.OrderedJoins = s.Choices.KeepsFilters, s.Choices.OrderedJoins
 	return revision, s
 }
 
@@ -98,6 +96,3 @@ func (v *Version) NeedsUpgrade() bool {
 
 // HasRecordKeyColumn reports whether the stored rows of a table whose key is a single field also have key().
 func (v *Version) HasRecordKeyColumn() bool { return v.Release != "0.4" || v.KeyColumn }
-
-// Rules returns the rules of the version.
-func (v *Version) Rules() legacy.Rules { return v.Semantics().Rules }

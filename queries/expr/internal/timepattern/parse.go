@@ -30,9 +30,9 @@ func (p *Pattern) Parse(text string, in *time.Location) (ms int64, err error) {
 type reading struct {
 	*Pattern
 	rest string
-	// lax accepts all that release 0.3 accepted: names in any case, one digit for HH, several spaces for one, a comma for
-	// the point before a fraction, a fraction that the pattern lacks, and the brackets of a section as text. Numbers take
-	// no more digits than their field needs.
+	// lax accepts common deviations: names in any case, one digit for HH, several spaces for one, a comma for the point
+	// before a fraction, a fraction that the pattern lacks, and the brackets of a section as text. Numbers take no more
+	// digits than their field needs.
 	lax bool
 
 	values    [fields]int64
@@ -173,8 +173,6 @@ func (r *reading) number(it *item) bool {
 		return false
 	case negative:
 		v = -v
-	case it.isYear() && it.count == 2 && r.simple && v >= 69:
-		v += 1900
 	case it.isYear() && it.count == 2:
 		v += 2000
 	}

@@ -10,9 +10,8 @@ import (
 
 // Pattern is a compiled pattern. It is immutable.
 type Pattern struct {
-	items  []item
-	has    [fields]bool // the fields that occur in it
-	simple bool         // see Compile
+	items []item
+	has   [fields]bool // the fields that occur in it
 }
 
 // item is a part of a pattern.
@@ -43,10 +42,9 @@ const (
 	zone     // its identifier or its short name
 )
 
-// Compile parses a pattern. If simple is true, brackets are plain text, the two-digit years 69 to 99 lie before 2000,
-// a text without a date is in the year 0, and weekdays are not checked.
-func Compile(pattern string, simple bool) (*Pattern, error) {
-	c := compiler{Pattern: &Pattern{simple: simple}, rest: pattern}
+// Compile parses a pattern.
+func Compile(pattern string) (*Pattern, error) {
+	c := compiler{Pattern: &Pattern{}, rest: pattern}
 	var err error
 	if c.items, err = c.list(0); err != nil {
 		return nil, err
@@ -68,7 +66,7 @@ func (c *compiler) list(depth int) (items []item, err error) {
 			it, err = c.letters()
 		case first == '\'':
 			it.text, err = c.quoted()
-		case first == '[' && !c.simple:
+		case first == '[':
 			c.rest, it.kind = c.rest[1:], section
 			it.inside, err = c.list(depth + 1)
 		case first == ']' && depth > 0:

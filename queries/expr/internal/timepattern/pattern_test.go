@@ -10,9 +10,9 @@ import (
 	"leat/codecs"
 )
 
-func compiled(t *testing.T, pattern, zone string, simple bool) (*Pattern, *time.Location) {
+func compiled(t *testing.T, pattern, zone string) (*Pattern, *time.Location) {
 	t.Helper()
-	p, err := Compile(pattern, simple)
+	p, err := Compile(pattern)
 	if err != nil {
 		t.Fatalf("%s: %v", pattern, err)
 	}
@@ -32,7 +32,7 @@ func TestLikeJava(t *testing.T) {
 			continue
 		}
 		c := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
-		p, in := compiled(t, c[1], c[2], false)
+		p, in := compiled(t, c[1], c[2])
 		var got []byte
 		if c[0] == "F" {
 			ms, _ := strconv.ParseInt(c[3], 10, 64)
@@ -82,7 +82,7 @@ func TestParse(t *testing.T) {
 		{minutes + " VV", "2024-01-01 12:00 Europe", "", mismatch},
 		{minutes + "[X]", "2024-01-01 12:00", "", "no time zone"},
 		{minutes + "X", "2024-01-01 12:00z", "", "2024-01-01T12:00:00Z"},
-		// Release 0.3 read these.
+		// Java refuses these.
 		{"dd-MMM-yyyy", "09-MAR-2024", "UTC", "2024-03-09T00:00:00Z"},
 		{"MMM d yyyy HH:mm", "Mar  9 2024 6:05", "UTC", "2024-03-09T06:05:00Z"},
 		{minutes + ":ssXXX", "2024-03-09 06:05:04.321Z", "", "2024-03-09T06:05:04.321Z"},
@@ -93,7 +93,7 @@ func TestParse(t *testing.T) {
 		{"[dd/MMM/yyyy:HH:mm:ss Z]", "[09/Mar/2024:17:00:00 +0100]", "", "2024-03-09T16:00:00Z"},
 		{"#{yyyy}]", "#{2024}]", "UTC", "2024-01-01T00:00:00Z"},
 	} {
-		p, in := compiled(t, c[0], c[2], false)
+		p, in := compiled(t, c[0], c[2])
 		ms, err := p.Parse(c[1], in)
 		got := time.UnixMilli(ms).UTC().Format(time.RFC3339Nano)
 		if err != nil {
@@ -118,7 +118,7 @@ func TestMessages(t *testing.T) {
 		"yyyy-MM-dd HH:MM:ss": "the minute is mm", "%Y-%m-%d": "those of Java", "%H:%M": "those of Java",
 		"mm:ss": "", "yyyy-DDD HH:mm": "", "yyyy-MM-dd HH": "",
 	} {
-		p, err := Compile(pattern, false)
+		p, err := Compile(pattern)
 		if err == nil {
 			err = p.CheckReadable()
 		}
@@ -148,7 +148,7 @@ func TestZoneNames(t *testing.T) {
 func FuzzPattern(f *testing.F) {
 	f.Add("yyyy-MM-dd'T'HH:mm[:ss.SSS]XXX ppz", "2024-03-09T21:30:05.250+05:30 UT", int64(0))
 	f.Fuzz(func(_ *testing.T, pattern, text string, ms int64) {
-		if p, err := Compile(pattern, ms%2 == 1); err == nil {
+		if p, err := Compile(pattern); err == nil {
 			_, _ = p.Parse(text, time.UTC)
 			_, _ = p.Append(nil, time.UnixMilli(ms%6e13).UTC())
 		}

@@ -20,11 +20,11 @@ var errNoZone = errors.New("the text has no time zone: pass one as the last argu
 func (r *reading) resolve(in *time.Location) (int64, error) {
 	clock, clockOK := r.clock()
 	date, dateOK := r.date()
-	if !clockOK || !dateOK || r.given == [fields]bool{} && !r.simple {
+	if !clockOK || !dateOK || r.given == [fields]bool{} {
 		return 0, ErrMismatch
 	}
 	seconds, ms := int64(clock/time.Second), clock.Milliseconds()%1000
-	if !hasDate(r.given) && !r.simple {
+	if !hasDate(r.given) {
 		// Only a zone in the text moves a time of day. It has the offset that it had on 1 January 1970.
 		unix, err := r.instant(seconds, time.UTC)
 		return (unix%daySeconds+daySeconds)%daySeconds*1000 + ms, err
@@ -96,7 +96,7 @@ func (r *reading) date() (date time.Time, ok bool) {
 	default:
 		date, exact = day(y, m, r.or(dayOfMonth, 1)), hasYear && hasDay && r.given[month]
 	}
-	if !exact || r.simple {
+	if !exact {
 		r.given[weekday] = false
 	}
 	return date, r.agree(era, halfOfDay, date) && date.Year() >= -maxYear && date.Year() <= maxYear

@@ -63,7 +63,6 @@ func (f *Fetcher) Rows(
 	if len(rows.Rows) == 0 {
 		rows.PastEnd = f.pastEnd(parts.Last(), offset)
 	}
-	rows.LossyKeyText = q.Rules().LossyKeyText
 	for _, p := range s.Partitions {
 		if p.Holds {
 			rows.Watermark = p.Watermark

@@ -83,7 +83,7 @@ func (u *Runner) pumpRange(r *Run, s catalogue.Sink, rows logRange) {
 		Logs: u.topics, Docs: u.docs, DeadLetters: r.query.ID, RunShard: r.query.Shard, FirstName: v.FirstName,
 		Spaces: u.config.Spaces, Driver: u.Driver(&to.Target), Name: v.Name,
 		Patience: &sink.Patience{}, Clock: u.node.Clock,
-		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, LossyKeyText: v.Rules().LossyKeyText,
+		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger,
 		Query: sinkQuery{u, s, rows.id}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,
 		Flush:         sinkQuery{u, s, rows.id}.flush,
 		Healthy:       func() { r.monitor.SinkWorks(to) },

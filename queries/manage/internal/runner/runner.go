@@ -299,7 +299,6 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 	if err != nil {
 		return err
 	}
-	r.monitor.Warn(u.catalogue.LegacyWarnings(r.Context(), p))
 	if saved.Generation == 0 {
 		if err := u.awaitMirrors(r, p); err != nil {
 			return err

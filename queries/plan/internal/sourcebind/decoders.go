@@ -53,11 +53,7 @@ func (s *Source) decoderWith(paths []codecs.Path, p codecs.Prefilter) (codecs.De
 
 func (s *Source) rowDecoder(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
 	if s.Options != nil {
-		d := debezium.NewTyped(paths, *s.Options, s.EnvelopeDecoder)
-		return d, d
-	}
-	if s.Debezium {
-		d := debezium.New(paths, s.EnvelopeDecoder)
+		d := debezium.New(paths, *s.Options, s.EnvelopeDecoder)
 		return d, d
 	}
 	return s.EnvelopeDecoder(paths)
@@ -108,7 +104,7 @@ func (s *Source) Sampled() *sample.Source {
 		Format: s.Format, Envelope: s.Debezium, Options: s.Options, Topic: s.Topic, Paths: s.Paths,
 		EventTime: s.EventTime, Unit: s.Instants.Unit, Decode: s.Decode,
 		Converter: func(paths []codecs.Path) *debezium.Decoder {
-			return debezium.NewTyped(paths, *cmp.Or(s.Options, &debezium.Options{}), s.EnvelopeDecoder)
+			return debezium.New(paths, *cmp.Or(s.Options, &debezium.Options{}), s.EnvelopeDecoder)
 		},
 	}
 }

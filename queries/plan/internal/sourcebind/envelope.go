@@ -12,10 +12,9 @@ import (
 )
 
 // envelopeOptions returns the options for converting the column values in a source's change data capture events. It
-// returns nil if the source has no such events, or if legacy.Rules.RawDebeziumValues applies to them.
+// returns nil if the source has no such events.
 func (b *Binding) envelopeOptions(s *spec.Source) *debezium.Options {
-	isImplied := s.Table != nil && s.Envelope == spec.EnvelopeDebezium && s.At.Member("envelope") == nil
-	if s.Envelope == "" || isImplied && b.Settings.Legacy.RawDebeziumValues {
+	if s.Envelope == "" {
 		return nil
 	}
 	o := &debezium.Options{Flat: s.Envelope == spec.EnvelopeConnect, Stream: s.Table == nil}
@@ -27,10 +26,7 @@ func (b *Binding) envelopeOptions(s *spec.Source) *debezium.Options {
 // bindEnvelope sets the types that expressions see for the rows in a change data capture envelope. The format of s must
 // be resolved already. inLastStage is true if the query's last stage reads s.
 func (b *Binding) bindEnvelope(s *topicSource, inLastStage bool) {
-	if s.Debezium {
-		s.FormatID += " in debezium"
-	}
-	if s.Options == nil {
+	if !s.Debezium {
 		return
 	}
 	fields := &s.fields
@@ -50,7 +46,7 @@ func (b *Binding) bindEnvelope(s *topicSource, inLastStage bool) {
 		fields.Row = cmp.Or(s.Sampled().RowType(b.ctx, sample.NewReader(b.ctx, b.Topics, b.Records)), fields.Row)
 	}
 	b.hasRowTypes = b.hasRowTypes || inLastStage && fields.Row != nil
-	s.FormatID += " " + s.Options.String()
+	s.FormatID += " in debezium " + s.Options.String()
 	if s.spec.EventTime != nil {
 		s.Instants = envelopeInstants(s.Instants)
 	}

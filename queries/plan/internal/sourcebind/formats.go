@@ -127,7 +127,7 @@ func (s *Source) FormatText() string {
 // bindKeyFormat resolves the format of the record keys of a source.
 func (b *Binding) bindKeyFormat(s *topicSource) {
 	f := s.Format
-	if s.HasLines && b.Formats != nil && !b.Settings.Legacy.OpaqueRecordKeys {
+	if s.HasLines && b.Formats != nil {
 		var err error
 		q := codecs.FormatSpec{Topic: s.Topic, Name: codecs.FormatJSON, SchemasOf: b.SchemasOf, Keys: true}
 		if f, err = b.Formats.Source(b.ctx, q); err != nil {
@@ -139,7 +139,7 @@ func (b *Binding) bindKeyFormat(s *topicSource) {
 		s.KeyFormat = s.KeyFormat.WithKeySubjects(b.KeySubjects[s.Topic])
 	}
 	switch {
-	case s.KeyFormat == nil || b.Settings.Legacy.OpaqueRecordKeys || s.SQLTable != nil:
+	case s.KeyFormat == nil || s.SQLTable != nil:
 	case b.KeySchemas == nil:
 		var err error
 		if s.fields.KeyType, err = s.KeyFormat.KeyType(); err != nil {

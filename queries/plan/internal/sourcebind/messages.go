@@ -34,7 +34,7 @@ func (s *Source) Protobuf() codecs.ProtobufFacts {
 // setMessage sets the Protobuf options in q: which message type to decode, and how to treat extensions and Any values.
 func (b *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	q.Message = s.spec.Message
-	q.OmitExtensions = b.Settings.Legacy.PlainProtobuf || b.Request != nil && b.Request.OmitsExtensions
+	q.OmitExtensions = b.PlainProtobuf || b.Request != nil && b.Request.OmitsExtensions
 	q.UnpackAny = b.UnpackAny
 	q.Hints = b.hints(s.Topic)
 	switch {
@@ -57,7 +57,7 @@ func (b *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
 
 // hints returns the hints for inferring the Protobuf message type of a topic, or nil if inference is turned off.
 func (b *Binding) hints(topic string) *codecs.MessageHints {
-	if b.History == nil || b.Pins != nil || b.Settings.Legacy.NoMessageInference {
+	if b.History == nil || b.Pins != nil {
 		return nil
 	}
 	query := b.parsed.Name

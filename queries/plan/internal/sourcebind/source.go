@@ -35,8 +35,7 @@ type Source struct {
 	FormatID  string           // sources of one topic with the same FormatID decode its records in the same way
 	KeyFormat recordkey.Format // the format of the record keys; nil if the keys have no schemas
 	Debezium  bool             // the records have a change data capture envelope
-	// Options controls how the values in change data capture records are converted. It is nil if there is no envelope, or
-	// if the query keeps the legacy decoding of release 0.3.
+	// Options controls how the values in change data capture records are converted. It is nil if there is no envelope.
 	Options    *debezium.Options
 	Message    string // the Protobuf message named by the option "message"
 	Details    bool   // decoded values keep extra precision (codecs.Detail), such as microseconds

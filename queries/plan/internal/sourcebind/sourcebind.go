@@ -43,9 +43,9 @@ type Config struct {
 	Added                  func(stage string, aggregate int) bool // see lower.Options
 
 	// What an existing query keeps. These fields come from plan.Semantics, which documents them.
-	Settings    expr.Settings
-	KeySchemas  []string
-	KeySubjects map[string]recordkey.Subjects
+	PlainProtobuf bool
+	KeySchemas    []string
+	KeySubjects   map[string]recordkey.Subjects
 
 	// Details determines whether the decoders keep extra information about values (codecs.Detail), such as the
 	// sub-millisecond digits of timestamps.
@@ -101,8 +101,7 @@ func Bind(ctx context.Context, config Config, parsed *lower.Query) *Binding {
 func (b *Binding) lower() {
 	b.Reporter, b.Zones = b.parsed.Reporter(), maps.Clone(b.parsed.Zones)
 	b.topics, b.sources = b.parsed.Topics(), map[int]*topicSource{}
-	settings := b.Settings
-	settings.Rules = b.Zones
+	settings := expr.Settings{Rules: b.Zones}
 	options := lower.Options{
 		Settings: settings, Catalog: b, Existing: b.Existing, Added: b.Added, MasksResults: b.MasksResults,
 	}
