@@ -156,7 +156,7 @@ func TestPartsOfTheState(t *testing.T) {
 		}
 		records := chunk.Records(0, 0)
 		for r, ok := records.Next(); ok; r, ok = records.Next() {
-			e, _, err := decodeState(r.Key, r.Value)
+			e, _, err := DecodeState(r.Key, r.Value)
 			if err != nil || string(e.Key) != fmt.Sprint(next[e.Group]) {
 				t.Fatalf("%+v after %v: %v", e, next, err)
 			}

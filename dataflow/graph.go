@@ -346,7 +346,7 @@ func (g *Graph) Snapshot(w *StateWriter) error {
 
 // Restore applies one record of the state log.
 func (g *Graph) Restore(key, value []byte) error {
-	e, at, err := decodeState(key, value)
+	e, at, err := DecodeState(key, value)
 	if err != nil {
 		return err
 	}

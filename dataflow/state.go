@@ -196,7 +196,8 @@ func (w *StateWriter) openChunk() *log.Block {
 // Bytes returns the size of the entries written.
 func (w *StateWriter) Bytes() int64 { return w.bytes }
 
-func decodeState(key, value []byte) (e StateEntry, node int, err error) {
+// DecodeState decodes a record of the state log. node is the number of its operator.
+func DecodeState(key, value []byte) (e StateEntry, node int, err error) {
 	if len(key) < 2 || len(value) < 1 || value[0] > stateLive {
 		return StateEntry{}, 0, errors.New("damaged record in the state log")
 	}

@@ -36,6 +36,9 @@ func (k Key) AppendName(dst []byte) []byte {
 	return named
 }
 
+// AppendValueName appends the name of the key's decoded value, which different keys may share.
+func (k Key) AppendValueName(dst []byte) []byte { return AppendName(dst, k.value) }
+
 // AppendName appends the name of the keys that have a value and need no qualifier.
 func AppendName(dst []byte, v codecs.Value) []byte { return codecs.AppendKeyText(dst, canonical(v)) }
 

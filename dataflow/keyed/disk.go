@@ -29,8 +29,8 @@ type ID struct{ Node, Space byte }
 // MapID returns the ID of a Map, given the number of its operator, which is below 1,024, and its index there.
 func MapID(node, space int) ID { return ID{byte(node), byte(node>>8<<spaceBits | space)} }
 
-// numbers reverses MapID for any kind of space.
-func (id ID) numbers() (node, space int) {
+// Numbers reverses MapID for any kind of space.
+func (id ID) Numbers() (node, space int) {
 	bits := int(id.Space &^ multimapBit)
 	return bits>>spaceBits<<8 | int(id.Node), bits & (1<<spaceBits - 1)
 }

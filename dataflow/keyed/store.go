@@ -119,7 +119,7 @@ func (st *Store) Restore(key, value []byte, gone bool) error {
 		s.Part(RangeOf(uint64(key[0]), len(s.parts))).restore(name, value, gone)
 		return nil
 	}
-	node, space := id.numbers()
+	node, space := id.Numbers()
 	return fmt.Errorf("an entry belongs to space %d of node %d, which does not exist", space, node)
 }
 

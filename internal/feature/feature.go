@@ -23,6 +23,9 @@ var Revisions = Feature{Since: V09, Name: "revisions of queries"}
 // WideNumbers are the state numbers that do not fit in a byte, see dataflow.NarrowNumbers.
 var WideNumbers = Feature{Since: V09, Name: "queries with more than 250 steps with state"}
 
+// Seeds are replacements whose tables start with the rows that the earlier version has stored.
+var Seeds = Feature{Since: V09, Name: "replacements from stored rows"}
+
 // Has reports whether a cluster of version v may use f.
 func (v Version) Has(f Feature) bool { return v >= f.Since }
 

@@ -29,6 +29,7 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 			t.rows.Prefetch(t.keysOf(b, b.Selected[i:min(len(b.Selected), i+keyed.PrefetchedKeys)]))
 		}
 		r := t.read(b, int(row))
+		t.convertAlias(r)
 		reason := ""
 		switch {
 		case t.isIgnored(r):

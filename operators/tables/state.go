@@ -27,7 +27,8 @@ import (
 //
 // 1, the summary. It has an entry with the key 'n' and the numbers of Table.counts, unless all are 0. The entry 't' has
 // for each truncation its append time, partition, offset and position, and a byte that is 1 while rows remain to be
-// deleted. The entry 'o' has the three numbers of each omission.
+// deleted. The entry 'o' has the three numbers of each omission. The entry 'l' has the time before which rows may have
+// loose aliases, see loosealiases.go.
 //
 // 2, the changes that have not been emitted, in chunks. The key is the number of the first change. The value is how
 // many there are, and for each the text of the row's key and a byte that is 1 if space 3 has an entry for it.
@@ -48,6 +49,7 @@ const (
 	countsKey      = "n"
 	truncationsKey = "t"
 	omissionsKey   = "o"
+	looseKey       = "l"
 )
 
 // Spaces implements dataflow.Keyed.
@@ -77,16 +79,29 @@ func (t *Table) Open() error {
 		}
 		t.carryovers.expired = dataflow.Time(expired)
 	}
-	value, _ := t.summary.Get([]byte(truncationsKey))
-	for r := (entry.Reader{Src: value}); len(r.Src) > 0 && !r.Bad; {
-		t.truncations = append(t.truncations, readTruncation(&r))
-	}
-	value, _ = t.summary.Get([]byte(omissionsKey))
-	for r := (entry.Reader{Src: value}); len(r.Src) > 0 && !r.Bad; {
-		t.omissions = append(t.omissions, omission{int(r.Uvarint()), int64(r.Uvarint()), r.Uvarint()})
+	for _, key := range []string{truncationsKey, omissionsKey, looseKey} {
+		if value, found := t.summary.Get([]byte(key)); found {
+			t.readSummary(key, value)
+		}
 	}
 	t.Flush() // what Restore has left in memory
 	return nil
+}
+
+// readSummary applies an entry of the summary other than the counts. The value is empty if the entry has been deleted.
+func (t *Table) readSummary(key string, value []byte) {
+	switch r := (entry.Reader{Src: value}); key {
+	case truncationsKey:
+		for t.truncations = nil; len(r.Src) > 0 && !r.Bad; {
+			t.truncations = append(t.truncations, readTruncation(&r))
+		}
+	case omissionsKey:
+		for t.omissions = nil; len(r.Src) > 0 && !r.Bad; {
+			t.omissions = append(t.omissions, omission{int(r.Uvarint()), int64(r.Uvarint()), r.Uvarint()})
+		}
+	case looseKey:
+		t.looseBefore = dataflow.Time(r.Uvarint())
+	}
 }
 
 // Flush implements dataflow.Cacher.
@@ -115,6 +130,13 @@ func (t *Table) Flush() {
 	t.summarize(countsKey, counts)
 	t.summarize(truncationsKey, truncations)
 	t.summarize(omissionsKey, omissions)
+	if t.looseBefore != 0 {
+		var loose []byte
+		if t.aliases.Len() > 0 {
+			loose = binary.AppendUvarint(nil, uint64(t.looseBefore))
+		}
+		t.summarize(looseKey, loose)
+	}
 }
 
 // summarize sets an entry of the summary, or deletes it if the value is empty.

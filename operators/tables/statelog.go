@@ -123,6 +123,34 @@ func (t *Table) restoreNote(kind byte, name, value []byte) error {
 	return entry.ErrDamaged
 }
 
+// AddLogged is like Seeder.AddKeyed for an entry of the state log.
+func (s *Seeder) AddLogged(e dataflow.StateEntry) error {
+	if len(e.Key) < 2 {
+		return entry.ErrDamaged
+	}
+	kind, name, r := e.Key[0], e.Key[1:], entry.Reader{Src: e.Value}
+	if note, is := bytes.CutPrefix(e.Key, []byte(notePrefix)); is && e.Deleted {
+		r.Src = note
+		kind, name = r.Byte(), r.Sized()
+	}
+	switch {
+	case r.Bad:
+		return entry.ErrDamaged
+	case kind == carryoverNote:
+		return s.addCarryover(name, r.Src)
+	case kind != rowEntry:
+		return s.table.restoreNote(kind, name, r.Src)
+	case e.Deleted:
+		s.drop(name)
+		return nil
+	}
+	v := version{place: readPlace(&r), cells: r.Sized()}
+	if v.readSections(&r); r.Bad {
+		return entry.ErrDamaged
+	}
+	return s.addRow(name, v)
+}
+
 // upgrade looks at a restored row that release 0.3 may have written, which knew neither aliases nor placeholders.
 func (t *Table) upgrade(key []byte, v *version) {
 	if t.ByRecord && v.alias == nil {

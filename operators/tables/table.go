@@ -60,6 +60,7 @@ type Table struct {
 	passes            uint64 // how often a partition has been read again
 	truncations       []truncated
 	omissions         []omission
+	looseBefore       dataflow.Time // see loosealiases.go; 0 if no row has a loose alias
 
 	purging   purge
 	reached   dataflow.Time // the last watermark

@@ -97,6 +97,11 @@ func (c *claimer) try(ctx context.Context) error {
 		return err
 	}
 	c.warnOfNewPartitions(&next)
+	if next.Seeding {
+		if err := c.handover.inheritOffsets(&next); err != nil {
+			return err
+		}
+	}
 	if c.skips {
 		if err := skipDeleted(&next, c.flow.plan, c.flow.topics); err != nil {
 			return err
@@ -106,8 +111,14 @@ func (c *claimer) try(ctx context.Context) error {
 		return err
 	}
 	if !c.once && (!found || readsAgain(&next)) {
+		var seeded []string
+		if next.Seeding && !readsAgain(&next) {
+			seeded = c.handover.from.Seeds.MissingBeginnings(c.flow.plan, c.flow.topics)
+		}
 		for _, text := range c.flow.plan.MissingBeginnings(c.flow.topics, c.flow.topics) {
-			next.Warnings = withWarning(next.Warnings, text)
+			if !slices.Contains(seeded, text) || slices.Contains(c.handover.old.Warnings, text) {
+				next.Warnings = withWarning(next.Warnings, text)
+			}
 		}
 	}
 	c.scope, next.EmptyRound = c.ownScope(), next.HasRound() && *next.Whole == 0

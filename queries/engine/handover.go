@@ -14,6 +14,7 @@ import (
 	"leat/queries/engine/internal/epochstore"
 	"leat/queries/engine/internal/input"
 	"leat/queries/output"
+	"leat/queries/plan"
 	"leat/queries/stored/checkpoint"
 	"leat/queries/stored/moments"
 )
@@ -38,7 +39,7 @@ import (
 //  3. Once the predecessor is halting, a pass ends at exactly its watermark. So the backfill has each window that the
 //     predecessor has emitted.
 //  4. Changes are emitted only at offsets at which the predecessor has emitted its own. These offsets are consistent,
-//     so the job follows no cuts.
+//     so the job follows no cuts. A seeded table may be ahead of them, and the difference then has its changes.
 //  5. A bounded run emits the rows that its end releases only if the predecessor has ended too.
 //  6. A pass stores nothing but ordinary checkpoints. After a crash, the next job begins a new pass.
 
@@ -65,6 +66,8 @@ type Predecessor struct {
 	// Alarms has, by plan.Alarm.Step, the number of the operator in the predecessor's state whose alarms that step
 	// continues, or -1.
 	Alarms map[string]int
+	// Seeds has the tables that start with the rows of the predecessor, see seed.go.
+	Seeds plan.Seeds
 	// IsHalting reports whether the predecessor has been asked to halt.
 	IsHalting func() bool
 	// Reached is called on the job's goroutine at the end of each pass. It must not block.
@@ -163,6 +166,7 @@ func (h *handover) inheritStart(first *checkpoint.Checkpoint) error {
 		}
 	}
 	anchorReplacement(first, &old)
+	first.Seeding = len(h.from.Seeds) > 0
 	return nil
 }
 

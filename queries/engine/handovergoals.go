@@ -130,7 +130,8 @@ func (h *handover) goalOf(r *input.Reader) (read, emitted log.Offset) {
 	if at.Emitted == nil || at.Again != nil || !h.flow.plan.Changes || r.Source.Static {
 		return read, read
 	}
-	return read, max(*at.Emitted, own.Sources[r.Input].Partitions[r.Partition].From)
+	began := &own.Sources[r.Input].Partitions[r.Partition]
+	return read, max(*at.Emitted, began.From, began.Seeded)
 }
 
 // isPastPredecessor reports whether the ends of a cut include changes that the predecessor has yet to emit.

@@ -24,7 +24,13 @@ func (j *Job) open(ctx context.Context) error {
 	if err := j.restore(ctx); err != nil {
 		return j.store.UnlessFenced(err)
 	}
-	return j.recompute(ctx)
+	if !j.store.Saved.Seeding {
+		return j.recompute(ctx)
+	}
+	if err := j.seed(ctx); err != nil {
+		return err
+	}
+	return j.handover.resume()
 }
 
 // restore makes the operators and readers, and restores the state of the operators.
@@ -35,8 +41,10 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.store.FindStateEnd(ctx); err != nil {
 		return err
 	}
-	if err := j.handover.resume(); err != nil {
-		return err
+	if !j.store.Saved.Seeding {
+		if err := j.handover.resume(); err != nil {
+			return err
+		}
 	}
 	if err := j.alignment.begin(ctx); err != nil {
 		return err

@@ -150,6 +150,7 @@ func (c *cascade) recompute(q *catalogue.Query, text []byte, next *plan.Plan) (*
 		if f, err = c.planReplacement(c.ctx, q, &v, next); err != nil {
 			return nil, err
 		}
+		c.result.Warnings = c.withoutSeeded(c.result.Warnings, v.Handover, next)
 	default:
 		c.result.Method, f = ByRebuild, c.planRebuild(c.ctx, q, q.WithVersion(v, catalogue.Building), next)
 	}

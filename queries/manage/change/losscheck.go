@@ -105,7 +105,7 @@ func (c *lossCheck) step(ctx context.Context, q *catalogue.Query, isLast bool) (
 	}
 	mayRefuse := !q.Rebuild.Handover.AllowLoss && !c.isReader
 	if mayRefuse && (isLast || !c.hasBegun) {
-		if f.refusal, err = c.refuseDeletions(q); f.refusal != nil || err != nil {
+		if f.refusal, err = c.refuseDeletions(ctx, q); f.refusal != nil || err != nil {
 			return f, err
 		}
 		c.hasBegun = true
@@ -128,11 +128,11 @@ func (c *lossCheck) step(ctx context.Context, q *catalogue.Query, isLast bool) (
 }
 
 // refuseDeletions repeats the part of the request's check that concerns deleted records.
-func (c *lossCheck) refuseDeletions(q *catalogue.Query) (*catalogue.Refusal, error) {
+func (c *lossCheck) refuseDeletions(ctx context.Context, q *catalogue.Query) (*catalogue.Refusal, error) {
 	v := q.Rebuild.Version
 	v.Handover = new(*v.Handover)
 	v.Handover.Halt = false // otherwise q would count as a query that has been stopped for long
-	losses := c.losses.OfHandover(q, q.WithVersion(v, catalogue.Building), c.plan)
+	losses := c.losses.OfHandover(ctx, q, q.WithVersion(v, catalogue.Building), c.plan, nil)
 	if err := losses.Err(); err != nil || len(losses.Lost()) == 0 {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/internal/loss"
 	"leat/log/bus"
@@ -80,7 +81,7 @@ func (r *request) prepareReplace(
 		r.notes = notRebuiltWarning(err)
 		return putText(t, q, r.body)
 	}
-	r.notes = f.warnings
+	r.notes, r.warnings = f.warnings, r.withoutSeeded(r.warnings, v.Handover, next)
 	r.existing, r.rebuilds = false, true
 	e := r.withoutRebuild(t, q)
 	e.Rebuild = &v
@@ -178,7 +179,11 @@ func (s *Service) planHandover(
 	}
 	v.Handover = h
 	built = q.WithVersion(v, catalogue.Building)
-	losses = append(losses, s.losses.OfHandover(q, built, next)...)
+	missing, err := s.planSeeds(ctx, q, built, old, next)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	losses = append(losses, missing...)
 	losses = append(losses, s.compiler.lossesBySchemas(ctx, q, next)...)
 	if repeats, err := s.repeatsAfterWriter(built); err != nil {
 		return nil, nil, nil, err
@@ -206,6 +211,26 @@ func (s *Service) planHandover(
 		return h, losses, omittedWithdrawals(q, built), err
 	}
 	return h, losses, append(gaps, periods...), nil
+}
+
+// planSeeds completes the handover of built with the tables that start from the stored rows of q. It returns the losses
+// of sweep.Losses.OfHandover that remain.
+func (s *Service) planSeeds(
+	ctx context.Context, q, built *catalogue.Query, old, next *plan.Plan,
+) (sweep.LossList, error) {
+	has, err := s.compiler.clusterHas(ctx, feature.Seeds)
+	var obstacles map[int]error
+	if h := built.Handover; has {
+		h.Seeds, obstacles = s.losses.Seeds(q, built, old, next)
+		h.SeedsReaders = h.Readers
+	}
+	return s.losses.OfHandover(ctx, q, built, next, obstacles), err
+}
+
+// withoutSeeded removes the warnings that a table of next lacks rows, if it gets these from its predecessor.
+func (s *Service) withoutSeeded(warnings spec.Warnings, h *catalogue.Handover, next *plan.Plan) spec.Warnings {
+	seeded := h.Seeds.MissingBeginnings(next, s.topics)
+	return slices.DeleteFunc(warnings, func(text string) bool { return slices.Contains(seeded, text) })
 }
 
 func readsSourceTables(p *plan.Plan) bool {
@@ -382,28 +407,29 @@ func (s *Service) repeatedHandover(ctx context.Context, q *catalogue.Query) *cat
 // is paused or has failed is halted at once, so that resuming it does not let the old spec process more records.
 func (s *Service) describeRequest(ctx context.Context, q *catalogue.Query, h *catalogue.Handover) {
 	h.AllowLoss = h.AllowLoss || loss.Allowed(ctx)
-	h.Halt = h.Halt || q.Paused || s.statuses.HasFailed(q)
+	h.Halt = h.Halt || q.Paused || q.NeedsUpgrade() || s.statuses.HasFailed(q)
 	if q.Paused {
 		h.PausedAt = new(q.Resumes)
 	}
 }
 
 // addHandoverIfNeeded gives v, the new version of the dependent q with the plan next, a handover if a plain rebuild
-// would be refused because it repeats rows in a sink, and a handover loses nothing. That is so with consent too, which
-// may be meant for another dependent.
+// would be refused, and a handover loses nothing: it repeats no rows in a sink, and can start from stored rows. That is
+// so with consent too, which may be meant for another dependent.
 func (c *cascade) addHandoverIfNeeded(q *catalogue.Query, v *catalogue.Version, next *plan.Plan) error {
 	built := q.WithVersion(*v, catalogue.Building)
-	if c.change.Erase != nil || !c.losses.Repeats(q, built) || c.isSwitching(q) {
+	repeats := c.losses.Repeats(q, built)
+	if c.change.Erase != nil || !repeats && c.losses.MissingRecords(q) == "" || c.isSwitching(q) {
 		return nil
 	}
-	if err := storedRefusal(q, built, next); err != nil && !loss.Allowed(c.ctx) && c.isAuthorized(q) {
+	if err := storedRefusal(q, built, next); err != nil && repeats && !loss.Allowed(c.ctx) && c.isAuthorized(q) {
 		return err
 	}
 	h, losses, minor, err := c.planHandover(authz.Unrestricted(c.ctx), q, built, next)
 	if fault.KindOf(err) == fault.Conflict || isRefusal(err) {
 		return nil
 	}
-	if err != nil || len(losses) > 0 {
+	if err != nil || len(losses) > 0 || !repeats && h.Seeds == nil {
 		return err
 	}
 	v.Handover = h

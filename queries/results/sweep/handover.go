@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -17,8 +18,11 @@ import (
 // not cover the queries that read q, so their topics are not named.
 //
 // Once next has begun at the first record that q has read of a topic, later deletions there do not count: its job
-// either reads each record, or fails.
-func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses LossList) {
+// either reads each record, or fails. A seeded table needs only the records after the saved state of q. obstacles is the
+// result of Seeds, and may be nil.
+func (l Losses) OfHandover(
+	ctx context.Context, q, next *catalogue.Query, p *plan.Plan, obstacles map[int]error,
+) (losses LossList) {
 	saved, _, err := checkpoint.Load(l.Docs, q.Shard, q.ID)
 	if err != nil {
 		return LossList{Uncertain(err)}
@@ -33,25 +37,39 @@ func (l Losses) OfHandover(q, next *catalogue.Query, p *plan.Plan) (losses LossL
 	}
 	keepsHistory := ShowsHistory(next) || len(readers) > 0
 	for number, source := range p.Sources {
-		if !slices.Contains(next.Handover.OwnStart, source.Topic) {
-			source.Start = spec.Start{}
-		}
 		for i, read := range q.Parsed.Topics() {
 			if read.Topic != source.Topic || i >= len(saved.Sources) {
+				continue
+			}
+			if next.Handover.Seeds.Has(number) {
+				losses = losses.with(Loss{Text: l.unreadOf(source.Topic, &saved, saved.SavedEpoch().Sources[i])})
 				continue
 			}
 			loss := Loss{Text: l.unreadOf(source.Topic, &saved, saved.Sources[i])}
 			hasAll := number < len(own.Sources) && l.beginsInTime(source.Topic, own.Sources[number], saved.Sources[i])
 			if loss.Text == "" && !hasAll && (keepsHistory || l.stateNeeds(p, next.Handover, &source, &saved)) {
-				loss = l.lostOf(&source, saved.Sources[i])
-			}
-			if loss.Text == "" && source.Table && next.Handover.Halt && !next.Handover.NewTables {
-				loss.Text = l.overwrittenOf(source.Topic, saved.Sources[i])
+				loss = withObstacle(l.ofReplay(source, next.Handover, saved.Sources[i]), obstacles[number])
 			}
 			losses = losses.with(loss)
 		}
 	}
-	return append(losses, l.ofReaders(q, next.Handover)...)
+	lostBy := func(r *catalogue.Query, rerun []string) (Loss, string) {
+		return l.ofReader(ctx, r, next.Handover, rerun)
+	}
+	return append(losses, l.ofReaders(q, lostBy)...)
+}
+
+// ofReplay says why a source of a version with the handover h cannot compute from the log what its predecessor has
+// read, or returns the zero Loss.
+func (l Losses) ofReplay(source plan.Source, h *catalogue.Handover, read checkpoint.SourceProgress) Loss {
+	if !slices.Contains(h.OwnStart, source.Topic) {
+		source.Start = spec.Start{}
+	}
+	loss := l.lostOf(&source, read)
+	if loss.Text == "" && source.Table && h.Halt && !h.NewTables {
+		loss.Text = l.overwrittenOf(source.Topic, read)
+	}
+	return loss
 }
 
 // beginsInTime reports whether a version with the progress own has begun early enough to get all records of a topic

@@ -71,20 +71,23 @@ func (list LossList) Warnings(query string) (warnings spec.Warnings) {
 // may not cover these, so their topics are not named.
 func (l Losses) WithReaders(q, next *catalogue.Query) LossList {
 	records, repeats := l.of(q, next, "", nil)
-	return append(LossList{}.with(records).with(Repetition(repeats)), l.ofReaders(q, nil)...)
+	ofRebuild := func(r *catalogue.Query, rerun []string) (Loss, string) { return l.of(r, r, "", rerun) }
+	return append(LossList{}.with(records).with(Repetition(repeats)), l.ofReaders(q, ofRebuild)...)
 }
 
-// ofReaders is the part of WithReaders that concerns the queries that read q. h is the handover of q, or nil.
-func (l Losses) ofReaders(q *catalogue.Query, h *catalogue.Handover) (losses LossList) {
+// ofReaders is the part of WithReaders that concerns the queries that read q. lostBy is like Losses.of.
+func (l Losses) ofReaders(
+	q *catalogue.Query, lostBy func(r *catalogue.Query, rerun []string) (records Loss, repeats string),
+) (losses LossList) {
 	rerun := []string{q.Name}
 	readers, _ := l.Catalogue.Dependents(q.Name)
 	for _, r := range readers {
-		records, repeats := l.of(r, r, "", rerun)
+		records, repeats := lostBy(r, rerun)
 		depends := fmt.Sprintf("query %q depends on it, and ", r.Name)
 		if records.Text != "" {
 			losses = append(losses, Loss{Text: depends + "cannot read all of its records again", Err: records.Err})
 		}
-		if repeats != "" && !h.Includes(r.Name) {
+		if repeats != "" {
 			losses = append(losses, Repetition(depends+repeats))
 		}
 		rerun = append(rerun, r.Name)
@@ -138,7 +141,10 @@ func (l Losses) MissingRecords(q *catalogue.Query) string {
 }
 
 // of returns the two kinds of losses of Of. The queries in rerun write their results again, so those are complete.
-func (l Losses) of(q, next *catalogue.Query, erased string, rerun []string) (records Loss, repeats string) {
+// Sources with a seed need no earlier records.
+func (l Losses) of(
+	q, next *catalogue.Query, erased string, rerun []string, seeds ...plan.Seed,
+) (records Loss, repeats string) {
 	if q.Unreadable != nil || next.Unreadable != nil {
 		return records, ""
 	}
@@ -150,8 +156,8 @@ func (l Losses) of(q, next *catalogue.Query, erased string, rerun []string) (rec
 	if !slices.ContainsFunc(q.Parsed.Topics(), isKept) {
 		return records, ""
 	}
-	for _, source := range plan.SourcesOf(next.Parsed) {
-		if source.Writer != nil && slices.Contains(rerun, source.Writer.Name) {
+	for number, source := range plan.SourcesOf(next.Parsed) {
+		if source.Writer != nil && slices.Contains(rerun, source.Writer.Name) || plan.Seeds(seeds).Has(number) {
 			continue
 		}
 		for i, read := range q.Parsed.Topics() {

@@ -7,6 +7,7 @@ import (
 	"leat/internal/howto"
 	"leat/log"
 	"leat/queries/output"
+	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/stored/checkpoint"
 )
@@ -14,16 +15,19 @@ import (
 // Handover says how a version takes over from its predecessor, which is the version before it in the same shard. See
 // package change for the protocol. It is immutable.
 type Handover struct {
-	// These five are passed on in engine.Predecessor.
+	// These six are passed on in engine.Predecessor.
 	OwnStart     []string       `json:"own_start,omitempty"`
 	Counterparts []int          `json:"counterparts,omitempty"`
 	NewTables    bool           `json:"new_tables,omitempty"`
 	SameTime     bool           `json:"same_time,omitempty"`
 	Alarms       map[string]int `json:"alarms,omitempty"`
+	Seeds        plan.Seeds     `json:"seeds,omitempty"` // only in a cluster with feature.Seeds
 	// Readers means that the queries which depend on the predecessor get handovers too, apart from those named in Except.
 	// They have to read all of its results before it is replaced.
 	Readers bool     `json:"readers,omitempty"`
 	Except  []string `json:"except,omitempty"`
+	// SeedsReaders means that the handovers of those queries may have Seeds.
+	SeedsReaders bool `json:"seeds_readers,omitempty"`
 	// Halt means that the predecessor has to read no more records.
 	Halt bool `json:"halt,omitempty"`
 	// HaltReaders means that the readers which get handovers have to halt too. It implies Halt.

@@ -88,6 +88,8 @@ type Checkpoint struct {
 	Pending spec.Warnings `json:"pending_warnings,omitempty"`
 	// Ends are the ends of the logs after a rebuild has replaced this run, which is then Completed.
 	Ends map[output.Log]log.Offset `json:"ends,omitempty"`
+	// Seeding means that the run has yet to copy the rows of some tables from the state of its predecessor.
+	Seeding bool `json:"seeding,omitempty"`
 	// TookOver has the ends of the logs when this run took over from its predecessor. The rows before them repeat the
 	// work of the predecessor. It is absent unless the version has a handover, and until that is complete.
 	TookOver map[output.Log]log.Offset `json:"took_over,omitempty"`

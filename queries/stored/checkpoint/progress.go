@@ -30,6 +30,9 @@ type PartitionProgress struct {
 	// the oldest. Records before this offset may be deleted meanwhile, see Checkpoint.MayBeginAt. Releases up to 0.8 do
 	// not write it.
 	Floating *log.Offset `json:"floating_until,omitempty"`
+	// Seeded is the offset up to which a table has got its rows from the state of the predecessor, see
+	// Checkpoint.Seeding.
+	Seeded log.Offset `json:"seeded,omitempty"`
 	// Guided means that only idle markers move the watermark, see eventtime.Writers.
 	Guided bool `json:"guided,omitempty"`
 	// AheadSince is the result of operators.EventTime.AheadSince; absent for MinTime.

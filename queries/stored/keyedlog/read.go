@@ -63,6 +63,20 @@ func (r *Reader) EndBefore(ctx context.Context, next log.Offset) (e End, found b
 	return e, found, err
 }
 
+// First returns the first epoch that ends between two offsets. It is an error if there is none.
+func (r *Reader) First(ctx context.Context, from, to log.Offset) (first End, err error) {
+	err = r.records(ctx, from, to, func(record *log.Record) (more bool, err error) {
+		if more = string(record.Key) != endKey; !more {
+			first, err = decodeEnd(record)
+		}
+		return more, err
+	})
+	if err == nil && first.Next == 0 {
+		err = errDamaged(from)
+	}
+	return first, err
+}
+
 // Last returns the last epoch that ends between two offsets. Its Next is 0 if there is none.
 func (r *Reader) Last(ctx context.Context, from, to log.Offset) (last End, err error) {
 	err = r.records(ctx, from, to, func(record *log.Record) (more bool, err error) {
@@ -121,12 +135,24 @@ func (r *Reader) Replay(ctx context.Context, from, to log.Offset, maxBytes int64
 // ReplayMap is like Replay for the entries of one keyed.Map. apply gets the key that an entry has in that map, and an
 // empty value for a deletion.
 func (r *Reader) ReplayMap(ctx context.Context, from, to log.Offset, id keyed.ID, apply func(key, value []byte)) error {
-	const headBytes = 3 // the group, the node and the space, see package keyed
-	_, err := r.Replay(ctx, from, to, 0, func(key, value []byte, _ bool) error {
-		if len(key) >= headBytes && (keyed.ID{Node: key[1], Space: key[2]}) == id {
-			apply(key[headBytes:], value)
+	return r.ReplaySpaces(ctx, from, to, func(space keyed.ID, key, value []byte, _ bool) error {
+		if space == id {
+			apply(key, value)
 		}
 		return nil
+	})
+}
+
+// ReplaySpaces is like Replay, but apply gets the space of an entry and the key that it has there.
+func (r *Reader) ReplaySpaces(ctx context.Context, from, to log.Offset,
+	apply func(space keyed.ID, key, value []byte, deleted bool) error,
+) error {
+	const headBytes = 3 // the group, the node and the space, see package keyed
+	_, err := r.Replay(ctx, from, to, 0, func(key, value []byte, deleted bool) error {
+		if len(key) < headBytes {
+			return nil
+		}
+		return apply(keyed.ID{Node: key[1], Space: key[2]}, key[headBytes:], value, deleted)
 	})
 	return err
 }

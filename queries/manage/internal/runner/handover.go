@@ -209,7 +209,7 @@ func (u *Runner) describePredecessor(v *catalogue.Query, h *handover) (*engine.P
 	return &engine.Predecessor{
 		ID: versions[at-1].ID, OwnStart: v.Handover.OwnStart, SameTime: v.Handover.SameTime, Backfills: backfills,
 		Counterparts: v.Handover.Counterparts, NewTables: v.Handover.NewTables, AllowLoss: v.Handover.AllowLoss,
-		Alarms: v.Handover.Alarms,
+		Alarms: v.Handover.Alarms, Seeds: v.Handover.Seeds,
 		LastCut: func() *moments.Cut {
 			if r := u.Find(versions[at-1].ID); r != nil {
 				return r.handover.lastCut.Load()

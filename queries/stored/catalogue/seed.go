@@ -1,0 +1,55 @@
+package catalogue
+
+import (
+	"errors"
+	"slices"
+
+	"leat/codecs"
+	"leat/queries/plan"
+	"leat/queries/plan/statecompat"
+	"leat/queries/spec"
+)
+
+// StoredTable returns where the state of q has the rows of the table that is source from of its plan p. It leaves
+// Seed.Source unset. The error is a clause about these rows.
+func (q *Query) StoredTable(p *plan.Plan, from int) (plan.Seed, error) {
+	nodes, id := q.StatefulNodes, p.TableID(from)
+	if nodes == nil { // releases up to 0.4 number the operators by position
+		nodes = p.StatefulNodes()
+	}
+	at := slices.IndexFunc(nodes, func(n statecompat.StatefulNode) bool { return n.ID == id })
+	if at < 0 {
+		return plan.Seed{}, errors.New("cannot be found in its state")
+	}
+	s := plan.Seed{From: from, Number: nodes[at].Number, Columns: nodes[at].Columns, LooseNames: q.NeedsUpgrade()}
+	if q.StatefulNodes == nil {
+		if len(q.StateNumbers) == len(nodes) {
+			s.Number = q.StateNumbers[at]
+		}
+		if q.Columns != nil && len(p.Sources) == 1 { // an edit has kept the order of the stored columns
+			s.Columns = q.Columns
+		} else if q.HasRecordKeyColumn() {
+			s.Columns = p.WithRecordKeyColumn(from, s.Columns)
+		}
+	}
+	return s, nil
+}
+
+// HasRawValues reports whether the stored rows of a table have Debezium's values as they were sent, such as days for a
+// date. Releases up to 0.3 converted only decimals.
+func (q *Query) HasRawValues(table *spec.Source) bool {
+	return q.Release != "0.4" && table.Envelope != "" && table.At.Member("envelope") == nil
+}
+
+// HasRoundedKey reports whether the keys in the stored rows of a table may have rounded numbers, so that a later record
+// would miss its row. Planners before the last one read the numbers in jsonb as floats.
+func (q *Query) HasRoundedKey(table *plan.Source) bool {
+	if q.SQL == nil || table.SQLTable == nil || !q.NeedsUpgrade() || q.SQL.Planner >= lastPlanner {
+		return false
+	}
+	var key []codecs.Path
+	for _, name := range table.SQLTable.Key {
+		key = append(key, codecs.MemberPath(name))
+	}
+	return table.SQLTable.ExactPaths(key) != nil
+}
