@@ -2,9 +2,7 @@ package amnesia
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net/rpc"
 	"strings"
 	"sync"
 	"time"
@@ -147,10 +145,6 @@ func (g *Guard) ask(ctx context.Context, node string, q *Inquiry) (contact, *Rep
 	err := network.Call(call, node, "Recall", q, report)
 	if err == nil {
 		return answered, report
-	}
-	var refusal rpc.ServerError
-	if errors.As(err, &refusal) && strings.HasPrefix(string(refusal), "rpc: can't find method") {
-		return absent, nil
 	}
 	// A node accepts probes at once, and calls only when it has opened its raft log.
 	probe, cancel := context.WithTimeout(ctx, askTimeout)

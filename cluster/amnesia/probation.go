@@ -24,7 +24,7 @@ type contact uint8
 const (
 	awaited     contact = iota // it has not been asked yet, or is starting and cannot answer
 	answered                   // it has sent a Report
-	absent                     // it is unreachable, or runs a release that sends no Report
+	absent                     // it is unreachable
 	conflicting                // it has committed other entries than the replica, so its Report does not count
 )
 
