@@ -44,7 +44,6 @@ cluster: build ## run N=3 nodes on this machine, with their data in ./leat-clust
 .PHONY: build
 build: ## build the static binary ./leat (the default)
 	@GO="$(GO)" internal/tools/build -o leat ./cmd/leat
-	@mkdir -p bin && ln -sf ../leat bin/leat # the path of scripts written for release 0.1
 
 # The packages are for Linux and macOS on amd64 and arm64. The same commit gives the same bytes.
 .PHONY: dist
@@ -59,7 +58,7 @@ image: build
 
 .PHONY: clean
 clean: ## remove the output of build and dist
-	rm -rf leat bin dist
+	rm -rf leat dist
 
 # /dev/shm, if it has 8 GiB free and may hold programs. Files and syncs cost the tests much less processor time there.
 IN_MEMORY = $(shell grep -qs ' /dev/shm .*noexec' /proc/mounts || \

@@ -45,7 +45,7 @@ func TestConsolePage(t *testing.T) {
 func TestDescribeToken(t *testing.T) {
 	t.Parallel()
 	open := serve(t, nil)
-	open.want(200, `{"ok":true,"required":false,"grants":[{"scopes":["admin","produce","consume","kv","query","metrics"],"prefix":""}]}`, "GET", "/token", "")
+	open.want(200, `{"ok":true,"required":false,"grants":[{"scopes":["admin","produce","consume","kv","query","metrics","view","read"],"prefix":""}]}`, "GET", "/token", "")
 	tokens, err := access.Parse("secret@produce=app.+consume")
 	if err != nil {
 		t.Fatal(err)

@@ -122,9 +122,6 @@ type grant struct {
 func (h *pageHandler) token(req *transport.Request) (tokenAnswer, error) {
 	a := tokenAnswer{Required: !req.Open(), Grants: []grant{}}
 	for scopes, prefix := range req.Grants.Each {
-		if scopes&access.Query != 0 {
-			scopes &^= access.View | access.Read // query includes them, and clients of earlier releases do not know them
-		}
 		a.Grants = append(a.Grants, grant{strings.Split(scopes.String(), " or "), prefix})
 	}
 	return a, nil

@@ -114,7 +114,7 @@ func TestRefusalNamesTheScopeRead(t *testing.T) {
 		{"board", `DROP MATERIALIZED VIEW m`, "query"},
 	} {
 		a := s.do("POST", "/sql", strings.NewReader(c[1]), "Authorization: Bearer "+c[0])
-		if a.status != 403 || !strings.Contains(a.body, "lacks the scope "+c[2]) {
+		if a.status != 403 || !strings.Contains(a.body, "lacks the scope "+c[2]) || a.json(t)["scope"] != c[2] {
 			t.Errorf("%s as %s: %d %s", c[1], c[0], a.status, a.body)
 		}
 	}

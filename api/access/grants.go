@@ -107,8 +107,5 @@ func ForbiddenTransaction(scopes Scope, id string) *fault.Error {
 }
 
 func lacking(scopes Scope, format string, args ...any) *fault.Error {
-	if scopes != Metrics {
-		scopes &^= Metrics | View | Read // clients of release 0.1 do not know these scopes
-	}
 	return fault.New(fault.Forbidden, "forbidden", format, args...).With("scope", scopes.String())
 }

@@ -97,7 +97,7 @@ func coversQuery(grants access.Grants, t authz.Touched) bool {
 }
 
 // errUncovered returns the error for a table or a query that the token does not cover. It does not reveal what a query
-// reads or writes. If the scope read is among those that allow the call, the message names it to a token that has it
+// reads or writes. If the scope read is among those that allow the call, the error names it to a token that has it
 // for other names.
 func errUncovered(grants access.Grants, allowing access.Scope, name string, isTable bool) error {
 	lacking := access.Query
@@ -109,7 +109,7 @@ func errUncovered(grants access.Grants, allowing access.Scope, name string, isTa
 		what = fmt.Sprintf("topic %q", name)
 	}
 	return fault.New(fault.Forbidden, "forbidden", "The token lacks the scope %s for %s", lacking, what).
-		With("scope", access.Query.String())
+		With("scope", lacking.String())
 }
 
 // withSchemas returns a context in which query specs may only use the schemas that the token may read.

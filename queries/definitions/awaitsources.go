@@ -19,7 +19,7 @@ import (
 // source that is far behind must not hold up every run. So a run first waits briefly, and waits longer only if its
 // trial fails. Request.Wait limits that too, because the client may give up soon after it.
 const (
-	briefSourceWait = 3 * time.Second // package client of release 0.6 gives up after 6 seconds
+	briefSourceWait = 3 * time.Second
 	longSourceWait  = 30 * time.Second
 	sourcePoll      = 50 * time.Millisecond
 )

@@ -99,11 +99,6 @@ func (f *viewFlags) run(cmd *cobra.Command, s *cli.Session, queries client.Queri
 		return f.printPage(ctx, s, queries, name)
 	}
 	found, err := queries.View(ctx, name, f.keys, f.order.WindowStart)
-	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == "invalid_parameter" && f.keys == nil {
-		// Retry with a limit: the node lists the rows of a windowed query only page by page.
-		f.order.Limit = defaultViewRows
-		return f.printPage(ctx, s, queries, name)
-	}
 	if refused, ok := errors.AsType[*client.Error](err); ok {
 		found.Stale, found.Warnings = refused.Stale, refused.Warnings
 	}
@@ -118,8 +113,6 @@ func (f *viewFlags) run(cmd *cobra.Command, s *cli.Session, queries client.Queri
 		return printViewRows(w, []json.RawMessage{found.Row}, "")
 	})
 }
-
-const defaultViewRows = 100
 
 // warnIfStale prints how stale the rows are, and why. It prints nothing if stale is nil, or if the cause is an outage,
 // which the session's client has already reported.

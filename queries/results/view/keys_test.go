@@ -2,6 +2,7 @@ package view
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -64,5 +65,14 @@ func TestKeysOfFullJoin(t *testing.T) {
 		if row, err := r.View(t.Context(), "q", strings.Fields(keys), nil); string(row) != want || (err == nil) != (want != "") {
 			t.Errorf("keys %s: row %s, want %s, error %v", keys, row, want, err)
 		}
+	}
+}
+
+// TestNoKeyWithWindows: the caller lists all groups after ErrNoKey, whether or not the query has windows.
+func TestNoKeyWithWindows(t *testing.T) {
+	t.Parallel()
+	r := withRows(t, `{"name":"q","source":{"topic":"in"},"group_by":["a"],"window":{"tumbling":10}}`, `1;0 "row"`)
+	if _, err := r.View(t.Context(), "q", nil, nil); !errors.Is(err, ErrNoKey) {
+		t.Errorf("got %v", err)
 	}
 }

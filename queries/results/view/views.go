@@ -195,8 +195,7 @@ func errBehind(rows log.Offset) error {
 		rows)
 }
 
-// ErrNoKey is wrapped in the error of View if the rows of the query have keys and none is given, unless the query has
-// windows and none of these is given either.
+// ErrNoKey is wrapped in the error of View if the rows of the query have keys and none is given.
 var ErrNoKey = errors.New("no key is given")
 
 // viewable checks whether the query has a view with this number of keys, and with windows if window is true.
@@ -211,12 +210,8 @@ func viewable(q *plan.Query, keys int, window bool) error {
 		names[i] = field.Name
 	}
 	if keys == 0 && fields > 0 {
-		cause := ErrNoKey
-		if q.Rows.Windowed && !window { // clients read group_by from this refusal
-			cause = errors.New("has windows: give key for one group, or limit, order or window_start for a list")
-		}
 		return fault.New(fault.Invalid, "invalid_parameter", "query %q groups by %s, and %w", q.Name,
-			strings.Join(names, ", "), cause).With("parameter", "key").With("group_by", names)
+			strings.Join(names, ", "), ErrNoKey).With("parameter", "key").With("group_by", names)
 	}
 	if keys != fields {
 		f := fault.New(fault.Invalid, "invalid_parameter", `query %q has no "group_by", so its view takes no key`, q.Name)
