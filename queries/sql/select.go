@@ -128,13 +128,10 @@ func (l *level) selectList(s *ast.SelectStmt) []field {
 	l.clause = clause{name: "SELECT", aggregates: true, windows: true, sets: true}
 	if isSet && l.Conflicts != nil {
 		l.clause = clause{name: "DO UPDATE", guard: l.conflictGuard(s)}
+	} else if isSet {
+		l.clause = clause{name: "UPDATE", aggregates: true}
 	}
-	fields := l.targets(s)
-	if isSet && len(l.sets)+len(l.windows.calls) > 0 { // release 0.5 accepts these, so they cannot be refused
-		l.bound.Warnings = append(l.bound.Warnings, "Postgres refuses window functions and set-returning functions in "+
-			"UPDATE, because the value that a row gets may be arbitrary: compute it in a subquery in FROM")
-	}
-	return fields
+	return l.targets(s)
 }
 
 func (l *level) targets(s *ast.SelectStmt) (fields []field) {

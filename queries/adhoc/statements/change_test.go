@@ -22,8 +22,8 @@ func TestInsertUpdateDelete(t *testing.T) {
 	n.want(`UPDATE t u SET (a, b) = (DEFAULT, u.b + 1) FROM (VALUES (2), (2)) v (id) WHERE u.id = v.id`, "UPDATE 1")
 	n.want(`DELETE FROM t USING t o WHERE t.id = 4`, "DELETE 1")
 	n.want(`SELECT * FROM t ORDER BY b DESC, id`, "3|xy|NULL; 2|xy|4.0; 5|xy|1.3")
-	n.want(`UPDATE t SET b = generate_series(7, 9)`, "UPDATE 3; Postgres refuses…")
-	n.want(`UPDATE t SET b = row_number() OVER ()`, "UPDATE 3; Postgres refuses…")
+	n.want(`UPDATE t SET b = generate_series(7, 9)`, "0A000…")
+	n.want(`UPDATE t SET b = row_number() OVER ()`, "42P20 at row_number()")
 	n.want(`UPDATE t SET b = (SELECT row_number() OVER ())`, "UPDATE 3")
 
 	n.want(`CREATE TABLE s (at date DEFAULT now()); INSERT INTO s DEFAULT VALUES; SELECT at <= now() FROM s`, "t")

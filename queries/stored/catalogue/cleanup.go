@@ -10,8 +10,8 @@ import (
 type Cleanup struct {
 	ID    string `json:"id"`
 	Shard uint64 `json:"shard"`
-	// KV is the namespace of a sink, whose shard has the sink's progress. Releases 0.1 and 0.2 only know
-	// KVShard, which is that shard, or 0 if it equals Shard.
+	// KV is the namespace of a sink, whose shard has the sink's progress. KVShard is only read: old documents
+	// have that shard in place of KV, or 0 if it equals Shard.
 	KV      string `json:"kv,omitempty"`
 	KVShard uint64 `json:"kv_shard,omitempty"`
 }
@@ -21,9 +21,6 @@ func (c *Catalogue) PutCleanup(t *bus.Txn, versions ...*Query) {
 	for _, q := range versions {
 		left := Cleanup{ID: q.ID, Shard: q.Shard}
 		for i := range q.Sinks {
-			if shard := q.Sinks[i].ProgressShard(c.spaces, q.Shard); shard != q.Shard {
-				left.KVShard = shard
-			}
 			left.KV = cmp.Or(q.Sinks[i].Namespace, left.KV)
 		}
 		t.Puts = append(t.Puts, left.Doc())
