@@ -26,7 +26,7 @@ type Assessment struct {
 	Dependents []DependentQuery `json:"dependents"`
 	Refusal    *Refusal         `json:"refusal,omitempty"` // nil if the change would be made
 
-	// Deprecated: Only nodes of release 0.8 set it. Use Loses of a dry run with ByRebuild.
+	// Deprecated: Nodes no longer set it. Use Loses of a dry run with ByRebuild.
 	RebuildLoses []string `json:"rebuild_loses,omitempty"`
 }
 

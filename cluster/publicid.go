@@ -8,7 +8,7 @@ import (
 	"leat/log/bus"
 )
 
-// sharedID is the ID of every cluster that was first started with release 0.4 or earlier.
+// sharedID is the ID of every cluster whose founders had no membership.Identity.PublicID.
 const sharedID = "leat"
 
 // publicIDKey returns the key of the document with the ID of the cluster, in the metadata shard. A cluster that is

@@ -51,7 +51,7 @@ func (e *MemberError) Error() string {
 }
 
 // IsMemberReason reports whether reason begins like the text of a MemberError that has a path. It is for the
-// reasons that sinks store for skipped rows. Releases up to 0.7 began them with "member".
+// reasons that sinks store for skipped rows. Old ones begin with "member".
 func IsMemberReason(reason string) bool {
 	return strings.HasPrefix(reason, `field "`) || strings.HasPrefix(reason, `member "`)
 }

@@ -16,13 +16,12 @@ type Keyed interface {
 	// Spaces returns the same spaces at each call. Their order is part of the stored format. An operator that returns
 	// none does not count as Keyed, and none may return more than 32.
 	Spaces() []*keyed.Space
-	// Restore applies an entry of the state log, where releases up to 0.3 have kept all state. Entries come in the order
+	// Restore applies an entry of the state log, where the old format has all state. Entries come in the order
 	// in which they were written. The operator puts what they mean in its spaces, at the latest in Open.
 	Restore(e StateEntry) error
 }
 
-// NotInStateLog is embedded in a Keyed operator that release 0.3 does not have, so that its state is never in the state
-// log.
+// NotInStateLog is embedded in a Keyed operator whose state has never been stored in the state log.
 type NotInStateLog struct{}
 
 // Restore implements Keyed.

@@ -243,8 +243,8 @@ func (d *DeadLetters) retry(
 	return appended, left, err
 }
 
-// origin returns the partition that a dead letter comes from. Those of release 0.2 do not say it; they go where
-// other records with their key are.
+// origin returns the partition that a dead letter comes from. One without that header goes where other records
+// with its key are.
 func (d *DeadLetters) origin(r *log.Record, topic bus.Topic) int32 {
 	text, _ := r.Headers.Get([]byte(partitionHeader))
 	if n, err := strconv.ParseInt(string(text), 10, 32); err == nil && n >= 0 && n < int64(topic.Partitions) {

@@ -15,7 +15,7 @@ import (
 // maxReplaced is how many replaced instances of a member are remembered.
 const maxReplaced = 8
 
-// presence is the value of a member's document. It is empty if release 0.2 has stored it.
+// presence is the value of a member's document. An empty document stands for the zero value.
 type presence struct {
 	// Given has the partitions of the records that the member was given last, each with the offset after the last one. It
 	// works on them until it has committed them or asks for more.

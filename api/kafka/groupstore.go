@@ -41,8 +41,8 @@ const (
 
 // groupStore implements coordinator.Store with three documents in the group's own shard, DataShard(group): its record,
 // its fence, and the list of its members that all nodes read (groups.ClientsKey). One transaction writes them,
-// on the condition that the record is still the one that the coordinator has loaded. Release 0.3 writes only the last
-// two, so they take precedence over the record. A groupStore is safe for concurrent use.
+// on the condition that the record is still the one that the coordinator has loaded. In old data, the last two may be
+// newer than the record, so they take precedence. A groupStore is safe for concurrent use.
 type groupStore struct {
 	node    Node
 	brokers brokers

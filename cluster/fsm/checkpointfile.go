@@ -27,7 +27,7 @@ import (
 // partitions, for each its topic, number and sync point. Integers are uvarints, the string is preceded by its length,
 // a sync point consists of segment, size, next offset and raft index.
 //
-// The string is written empty. Releases up to 0.8 wrote the boot ID of the machine there.
+// The string is written empty. Old files have the boot ID of the machine there.
 //
 // Format 1, which had the image at its end, is not supported.
 const (

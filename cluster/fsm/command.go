@@ -52,7 +52,7 @@ func (a *applier) append(index uint64, c *proposal.Append) (proposal.Code, []byt
 
 // isReadable reports whether a partition can take the block of an append.
 func (a *applier) isReadable(c *proposal.Append) bool {
-	// Release 0.1 could propose more than a log accepts. An error there would end the node at every start.
+	// An old entry may have more than a log accepts. An error there would end the node at every start.
 	return len(c.Block.Bytes) <= log.MaxBatchBytes && (slices.Contains(a.lost, c.Partition) || c.Block.Check() == nil)
 }
 

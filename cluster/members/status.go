@@ -17,7 +17,7 @@ import (
 type Status struct {
 	Applied        map[uint64]uint64 // the applied raft index of each of the node's replicas, by shard
 	Digests        map[uint64][]fsm.Digest
-	WallMs         int64 // the node's time in Unix ms; for release 0.7, its wall clock
+	WallMs         int64 // the node's time in Unix ms
 	Short          bool  // the disk is almost full, so the node refuses writes to the shards that it leads
 	Disk           bus.Disk
 	Commands       feature.Version // the highest cluster version that the node supports
@@ -37,24 +37,23 @@ type Status struct {
 	Refusing       bool // the node refuses entries and snapshots for lack of disk space, see package followeradmission
 	Backups        int  // the number of backups that the node is writing or holds a snapshot for
 	// ProposesID is true if the node has a random ID to propose as the cluster's public ID, see
-	// membership.Identity.PublicID. Data directories created by release 0.4 or earlier have no such ID.
+	// membership.Identity.PublicID. Old data directories have none.
 	ProposesID bool
 	Links      links.Report  // the node's report on its network links
 	Memory     *MemoryReport // the node's memory limits and usage
 	// Unserved maps each shard that the node cannot serve to the reason.
 	Unserved map[uint64]bus.Reason
 	// Progress has an entry for each replica that has caught up since its start, by shard. Any other replica may have
-	// forgotten more than it has, see package amnesia. Nodes of release 0.7 leave it empty.
+	// forgotten more than it has, see package amnesia.
 	Progress map[uint64]membership.Progress
-	// ClockAheadMs is how far the wall clock is ahead of WallMs. ClockIsSet is logtime.Report.IsSet. Release 0.7 sends
-	// neither.
+	// ClockAheadMs is how far the wall clock is ahead of WallMs. ClockIsSet is logtime.Report.IsSet.
 	ClockAheadMs int64
 	ClockIsSet   bool
 	// FullPeers has the replica IDs of the other members for whose disks the node has recently refused writes as a
-	// leader. Nodes of release 0.7 leave it empty.
+	// leader.
 	FullPeers []uint64
 	// TierPrefix is the prefix whose marker the node has read in the object store, "" if there is none. TierPressure is
-	// true while the node's topics exceed its free space. Nodes of release 0.7 send neither.
+	// true while the node's topics exceed its free space.
 	TierPrefix   string
 	TierPressure bool
 	// TierKeep is the node's --tier-keep, 0 if it has no object store.

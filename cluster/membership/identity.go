@@ -47,7 +47,7 @@ type Identity struct {
 	HasRaftLog bool   `json:"begun,omitempty"`    // there has been a raft log
 	Restored   string `json:"restored,omitempty"` // id of the backup that the directory was made from
 	// PublicID is random. For a node that runs alone, it is the ID that clients see. The nodes of a first start agree on
-	// one of theirs. It is empty if the node joined later, or if release 0.4 or earlier made the directory.
+	// one of theirs. It is empty if the node joined later, or if the directory predates these IDs.
 	PublicID string `json:"public_id,omitempty"`
 	// Of a cluster only. Founders are the nodes of its first start; none if this node joined later.
 	Cluster  string    `json:"cluster,omitempty"`

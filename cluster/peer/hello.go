@@ -56,7 +56,7 @@ type Hello struct {
 	// URL is where clients reach the node, "" if it serves none.
 	URL string `json:"url,omitempty"`
 	// Supports is the highest version that the node supports, and ClusterVersion that of the cluster as far as the node
-	// knows it. Releases up to 0.6 send neither.
+	// knows it. A node that sends neither is below feature.Oldest.
 	Supports       feature.Version `json:"supports,omitempty"`
 	ClusterVersion feature.Version `json:"cluster_version,omitempty"`
 }

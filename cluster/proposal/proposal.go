@@ -99,7 +99,7 @@ const (
 )
 
 // SequenceReused is the body of an UnknownProducer answer to a batch whose sequence numbers belong to other records.
-// It has no Code of its own, because a node of release 0.7 takes an unknown code for a successful append.
+// Nodes exchange it in this form, so a Code of its own would need a feature.Feature.
 const SequenceReused = "\x01"
 
 // AppendAnswer appends the answer to one command.

@@ -145,7 +145,7 @@ func (db *DB) AbandonPayload(file uint64) { db.journal.payloads.abandon(file) }
 
 // LastWasteful returns 0, unless the entries of a replica keep payload files whose obsolete pieces are larger than a
 // segment. Then it returns the index up to which the entries have to be removed to free these files. The limit of
-// windowShare prevents that, but release 0.5 wrote files without it.
+// windowShare prevents that, but old files were written without it.
 func (db *DB) LastWasteful(shardID, replicaID uint64) uint64 {
 	return db.index.lastWasteful(shardID, replicaID, db.journal.segmentBytes)
 }

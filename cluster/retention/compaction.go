@@ -207,8 +207,7 @@ func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 }
 
 // reconcileCompaction switches the compaction of a partition on or off, to match the settings of its topic. It
-// completes a change of settings that was interrupted, or that was made while the cluster had nodes of release 0.3 or
-// earlier.
+// completes a change of settings that was interrupted.
 func (s *Storage) reconcileCompaction(
 	ctx context.Context, t *state.Topic, shard *shards.Shard, id state.PartitionID, cut log.Offset,
 ) error {

@@ -216,8 +216,8 @@ func (c *Settings) unusedForS3(getenv func(string) string) []string {
 	return objectstore.Warnings(getenv)
 }
 
-// mistypedPlaces warns about folders that were probably meant as buckets. They cannot be refused, because nodes of
-// release 0.7 may be using them.
+// mistypedPlaces warns about folders that were probably meant as buckets. They cannot be refused, because they may
+// already hold files or backups.
 func (c *Settings) mistypedPlaces() (warnings []string) {
 	check := func(flag string, addresses ...string) {
 		for _, address := range addresses {

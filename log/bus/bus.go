@@ -407,6 +407,6 @@ type Member struct {
 type Disk struct {
 	Free, Total, Reserve int64
 	// Full is true while the node refuses writes for lack of space, and for a while after it has refused one although
-	// more than Reserve was free. Nodes of release 0.7 leave it false.
+	// more than Reserve was free.
 	Full bool
 }

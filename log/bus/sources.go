@@ -84,7 +84,7 @@ type Cut struct {
 	// 0 while that is unknown, and never decreases.
 	ClockMs int64 `json:"clock_ms,omitempty"`
 	// Position is where the last transaction of the cut ends in the log of the database. It is 0 while that is unknown,
-	// and if release 0.5 or earlier has written the cut. It decreases if the database is restored to an earlier state.
+	// and in old cuts. It decreases if the database is restored to an earlier state.
 	Position uint64 `json:"position,omitempty"`
 	// Base, if not 0, is the number of an earlier cut that is stored in a document of its own. The document of this cut
 	// then has only the topics that have changed since. A new base has a higher number, and is written in one
@@ -143,7 +143,6 @@ type TopicCut struct {
 	// that yet. The table is not whole for a reader of one of them, or of whole rows.
 	PendingColumns []string `json:"pending_columns,omitempty"`
 	// SchemaVersion counts the changes of the columns, their enums and the key before End. The description of the table
-	// has the same number, unless it is from another time. It is 0 before the first change, and if release 0.4 has written
-	// the cut.
+	// has the same number, unless it is from another time. It is 0 before the first change, and in old cuts.
 	SchemaVersion uint64 `json:"schema_version,omitempty"`
 }

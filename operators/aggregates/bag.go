@@ -62,7 +62,7 @@ type valueWriter interface {
 	rewrite(p *Groups, b *bag, at *place, name []byte, put func(name, value []byte) bool) (done bool)
 }
 
-// The largest bags that releases up to 0.3 have written into the entry of their group.
+// The largest bags that the state log has in the entry of their group.
 const (
 	maxWholeValues = 10_000
 	maxWholeBytes  = 256 << 10
@@ -181,7 +181,7 @@ func (a *accumulator) mergeBags(parts []Partial) (codecs.Value, error) {
 // Flags at the beginning of a bag in the entry of its group.
 const (
 	bagWhole   = iota // the contents follow
-	bagLost           // release 0.1 or 0.2 had too many values to keep
+	bagLost           // only read: the bag had too many values to keep
 	bagApart          // the values have entries of their own, see values.go
 	bagSet            // the values are in a set, see set.go
 	bagListed         // a list of uniques follows, see distinctlog.go

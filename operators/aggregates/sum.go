@@ -241,8 +241,8 @@ func negate128(high, low uint64) (uint64, uint64) {
 
 // Stored are n; 0; words high and low if n is not 0. If some values are decimals, n+1 and the length and text of their
 // sum follow n. If some are floats, instead of 0: n+2, unit, words high and low, length and bytes of the wide number.
-// In release 0.1, sums with floats were: n; how many are floats; words high and low if not all are; a word, the sum of
-// the floats.
+// The old form of sums with floats is: n; how many are floats; words high and low if not all are; a word, the
+// sum of the floats.
 func (sums) append(dst []byte, p *Groups, w []uint64) []byte {
 	dst = binary.AppendUvarint(dst, w[0])
 	if digits := p.textAt(w[sumDigits]); digits != "" {

@@ -49,7 +49,7 @@ type Join struct {
 	madeAt  backlog
 	pending keyed.Map // see state.go
 
-	restored map[string][]byte // entries of release 0.3 by key, until Open
+	restored map[string][]byte // entries of the state log by key, until Open
 }
 
 // limits are the same for all joins, except in tests.

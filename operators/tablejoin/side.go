@@ -187,7 +187,7 @@ func (s *side) add(kind byte, r *row, number uint64) {
 	s.put(r.key, &e)
 }
 
-// remove removes a row. One with an id may be among the counted ones, because release 0.3 did not store ids.
+// remove removes a row. One with an id may be among the counted ones, because the state log has no ids.
 func (s *side) remove(r *row) {
 	s.release(r)
 	if len(r.id) > 0 && s.delete(r.key, s.memberOf(idMember, r)) || s.unique {

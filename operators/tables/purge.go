@@ -105,7 +105,7 @@ func (s *purge) keepFirst() {
 		if x.change != y.change {
 			return cmp.Compare(x.change, y.change)
 		}
-		return strings.Compare(x.key, y.key) // rows of release 0.3 have no numbers
+		return strings.Compare(x.key, y.key) // rows from the state log may have no numbers
 	})
 	if len(s.found) <= s.most {
 		return

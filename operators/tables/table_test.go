@@ -126,7 +126,7 @@ func TestStateOfRelease03(t *testing.T) {
 		r.restore03(row, text("__debezium_unavailable_value"))
 		r.put(`{"id":"1"}`, "")
 		r.want()
-		if !strings.Contains(fmt.Sprint(slices.Concat(r.Warnings())), "release 0.3 has stored") {
+		if !strings.Contains(fmt.Sprint(slices.Concat(r.Warnings())), "an earlier release has stored") {
 			t.Errorf("warnings %q", slices.Concat(r.Warnings()))
 		}
 	}

@@ -19,7 +19,7 @@ const (
 	outdatedValue = `topic %q: Debezium left out the unchanged value of %s, and compaction has removed records that the ` +
 		`query had not read, so a row may have kept an outdated value; take a new snapshot of the table, and set its ` +
 		`REPLICA IDENTITY to FULL to get such values every time`
-	storedPlaceholder = `topic %q: release 0.3 has stored Debezium's placeholder for unchanged values in some rows; ` +
+	storedPlaceholder = `topic %q: an earlier release has stored Debezium's placeholder for unchanged values in some rows; ` +
 		`restart the query to read their values from the topic`
 	unknownBeforeJoin = `topic %q: Debezium left out the unchanged value of %s, so it is null for "on" and for the ` +
 		`"filter" and "event_time" of this source; test it in the "filter" of the join, which has the earlier value, or set ` +

@@ -75,7 +75,7 @@ func Truncate(s string, n int) string {
 // use, refuses text that is nested more than 10,000 deep.
 const maxReadableDepth = 9_990
 
-// Readable returns a stored row as it is given to clients. Releases up to 0.3 have stored rows of any depth. What is
+// Readable returns a stored row as it is given to clients. Old results may have rows of any depth. What is
 // nested too deeply in them is replaced by null, because a single such row would make its whole page unreadable.
 func Readable(row []byte) []byte {
 	if codecs.NestsDeeper(row, maxReadableDepth) {

@@ -5,8 +5,8 @@ import (
 	"leat/queries/relation"
 )
 
-// Releases up to 0.8 did not apply the mask of an unnested element to its array. That takes further columns, which the
-// state of their queries lacks. Such a query masks the array as it writes its results.
+// Applying the mask of an unnested element to its array takes further columns, which the state of an old query lacks.
+// Such a query masks the array as it writes its results.
 
 // lacksColumnsOfArrays reports whether the plan masks an array, and does not fit the stored state. p.stored must be
 // set.

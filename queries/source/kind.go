@@ -127,7 +127,7 @@ type Observer interface {
 type Measured struct {
 	Database *Measurement `json:"database,omitempty"`
 	Warnings []string     `json:"warnings,omitempty"`
-	// ClockOffsetMs is how far the node's clock is ahead of the one in the cuts. Release 0.4 does not write it.
+	// ClockOffsetMs is how far the node's clock is ahead of the one in the cuts. An old report lacks it.
 	ClockOffsetMs *int64          `json:"clock_offset_ms,omitempty"`
 	Detail        json.RawMessage `json:"detail,omitempty"` // belongs to the driver
 }

@@ -71,7 +71,7 @@ func (h *Host) Progress(name string) (p Progress, err error) {
 	switch {
 	case r.ClockOffsetMs != nil:
 		p.OffsetMs = *r.ClockOffsetMs
-	case r.Database != nil && r.Database.LagMs > 0: // release 0.4 reports only how far the cut was behind
+	case r.Database != nil && r.Database.LagMs > 0: // an old report says only how far the cut was behind
 		p.OffsetMs = r.Database.MeasuredMs - r.Database.LagMs - p.Cut.ClockMs
 	default:
 		p.OffsetMs = p.StoredMs - p.Cut.ClockMs

@@ -158,7 +158,7 @@ func (g *group) restore(r *Record, consumers *assignment.Group) {
 	}
 	g.state, g.claimed, g.assigned = stable, true, true
 	g.topics = r.Topics
-	if r.Topics == nil { // release 0.6 does not store them
+	if r.Topics == nil { // an old record lacks them
 		g.noteTopics()
 	}
 	if !r.Stable {

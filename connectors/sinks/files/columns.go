@@ -30,7 +30,7 @@ type filesColumns struct {
 	AddsKey bool       `json:"adds_key,omitempty"`
 	Keyless bool       `json:"keyless,omitempty"`
 	Null    nullValues `json:"null,omitzero"`
-	// HexKeys means that _key has invalid UTF-8 in hexadecimal, and not as U+FFFD like the files of releases up to 0.6.
+	// HexKeys means that _key has invalid UTF-8 in hexadecimal, and not as U+FFFD like old files.
 	// A run takes it from the runs that it continues, because readers match rows by _key across runs.
 	HexKeys bool `json:"hex_keys,omitempty"`
 	// Flawed has Late and Null of earlier runs, by run. An entry counts while its run is in filesRun.Continued.

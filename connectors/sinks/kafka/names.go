@@ -34,7 +34,7 @@ func (w *writer) adoptNames(ctx context.Context) error {
 	if from == to && w.Saved.PositionsTopic != "" {
 		return nil
 	}
-	// A progress without names is of release 0.7, unless an edit has begun it.
+	// A progress without names has its position under the default names, unless an edit has begun it.
 	hasPosition := w.positionsFrom != unwritten && (w.Saved.PositionsTopic != "" || w.Saved.Edit == 0)
 	if from != to && hasPosition && isTransactional(&w.Sink) {
 		if err := w.readEarlierPosition(ctx); err != nil {

@@ -97,7 +97,7 @@ func (t *tableWriter) loadPosition(ctx context.Context, tx *transaction, first l
 		return fmt.Errorf("the refused rows in %s: %w", positions, err)
 	}
 	for i := range t.refused {
-		if r := &t.refused[i]; r.Reported == 0 && !r.Held { // release 0.3 wrote it
+		if r := &t.refused[i]; r.Reported == 0 && !r.Held { // an old position lacks both fields
 			r.Reported = r.Offset + 1
 		}
 	}

@@ -53,8 +53,8 @@ func (c *copier) restoreReading(p *partition, confirmed map[uint64]confirmation.
 	return nil
 }
 
-// begin starts the times of a position that has none, and reports whether it has to be stored. Release 0.7 stores no
-// times and continues after any delay, so a delay before the upgrade must not stop a topic.
+// begin starts the times of a position that has none, and reports whether it has to be stored. They begin now, because
+// an unknown delay must not stop a topic.
 func (r *reading) begin(nowMs int64) (changed bool) {
 	if r.LastMs != 0 {
 		return false

@@ -22,7 +22,7 @@ type shardReport struct {
 	Revision uint64            `json:"revision"`          // of the entry
 	Error    string            `json:"error,omitempty"`   // concerns all partitions
 	Waiting  map[string]string `json:"waiting,omitempty"` // by the name of the topic in Kafka
-	// Causes has the same keys as Waiting. Release 0.7 does not write it.
+	// Causes has the same keys as Waiting. An old report lacks it.
 	Causes map[string]source.WaitCause `json:"causes,omitempty"`
 }
 

@@ -107,7 +107,7 @@ func (ex *examiner) findRegion(t *table, o catalog.Observed) (suspect region, er
 		unknown = append(unknown, oid)
 		if m, changed := parts.FirstChanges[oid]; changed {
 			suspect.since = min(suspect.since, m.Offset)
-		} else if f.Node != oid { // release 0.4 may have stored its changes without noting them in FirstChanges
+		} else if f.Node != oid { // an old shape may lack its changes in FirstChanges
 			suspect.since = 0
 		}
 	}

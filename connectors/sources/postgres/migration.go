@@ -79,7 +79,7 @@ func (mg *migrator) trackColumns(t *table) error {
 func (mg *migrator) canMigrate(t *table) (ok bool, err error) {
 	s, seen, m := &t.detail.Shape, &t.seen, t.migration
 	same := slices.EqualFunc(s.Columns, seen.Columns, sameColumn)
-	if same && s.MaxNumber == 0 { // release 0.4 has stored the shape
+	if same && s.MaxNumber == 0 { // the shape was stored without it
 		s.MaxNumber = s.Columns[len(s.Columns)-1].Number
 		t.describe(nil)
 	}

@@ -87,9 +87,9 @@ type shape struct {
 	InsertOnly    bool  `json:"insert_only,omitempty"`
 	Modifications int64 `json:"modifications,omitempty"`
 
-	// MaxNumber is the highest attnum that the table has used so far, or 0 if release 0.4 stored the shape.
+	// MaxNumber is the highest attnum that the table has used so far, or 0 in an old shape.
 	MaxNumber int16 `json:"numbers,omitempty"`
-	// Versions has the table's catalog row versions, or is nil if release 0.4 stored the shape. It is replaced only
+	// Versions has the table's catalog row versions, or is nil until upgradeShape has run. It is replaced only
 	// after the reviewer has accounted for every difference. Code that changes the columns of a replicated table must
 	// preserve it.
 	Versions *introspect.Versions `json:"versions,omitempty"`

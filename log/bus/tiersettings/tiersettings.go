@@ -1,7 +1,7 @@
 // Package tiersettings reconciles the two forms of a topic's settings for the object store.
 //
-// HTTP sets the fields of bus.Tiering. Kafka's protocol sets entries of bus.NamedSettings, which release 0.7 stored too
-// without applying them, so they need no cluster version. Whoever sets one form of a setting removes the other.
+// HTTP sets the fields of bus.Tiering. Kafka's protocol sets entries of bus.NamedSettings. Whoever sets one form of a
+// setting removes the other.
 package tiersettings
 
 import (

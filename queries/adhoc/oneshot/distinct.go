@@ -46,8 +46,7 @@ func (d *distinctRows) take(b *dataflow.Batch) (held int, err error) {
 		err = d.advance(b.Times[b.Rows-1])
 	}
 	d.keys.ForgetChanges()
-	// The second space has each key once more, by time. It does not count, so that the limit allows as many keys as in
-	// release 0.3.
+	// The second space has each key once more, by time. It is left out, so that the limit counts each key once.
 	return int(d.operator.StateBytes() + d.operator.Spaces()[0].Bytes()), err
 }
 

@@ -14,7 +14,7 @@ import (
 type reportRecord struct {
 	Report
 	// The record is valid while the checkpoint has this generation, or an owner with this prefix. Otherwise another run
-	// has taken over the query without deleting the record, as release 0.3 and older ones did.
+	// has taken over the query without deleting the record.
 	Generation uint64 `json:"generation"`
 	Owner      string `json:"owner"`
 }

@@ -15,7 +15,7 @@ import (
 // A schema change must not silently make a column reference in a view resolve to a different column. To prevent that, a
 // non-materialized view stores bindings (sql.Binding), which record the column that each reference resolves to.
 //
-// Views created by release 0.6 have no bindings at first. Their bindings are added lazily, when a schema change would
+// A view that was stored without bindings gets them lazily, when a schema change would
 // redirect one of their references. Materialized views never have bindings. A change that would redirect a reference in
 // a view without bindings is a breaking change.
 

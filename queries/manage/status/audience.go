@@ -41,7 +41,7 @@ func (a *Audience) Hides(query string) bool {
 var mention = regexp.MustCompile(`\b(query|view|topic|transaction(?: of|al ID)?) ("(?:[^"\\]|\\.)*")`)
 
 // command matches a query name inside a SQL statement or API call that a message suggests to the user. It also matches
-// CLI commands, because releases up to 0.6 stored messages that contain them.
+// CLI commands, because old stored messages contain them.
 var command = regexp.MustCompile(`(MATERIALIZED VIEW |[A-Z] /queries/|leat query [a-z-]+ |WHERE name = ')` +
 	`((?:(?:"[\w.-]+"|[\w-]+)\.?)*(?:"[\w.-]+"|[\w-]+)(?:\.+[\w-]+)*)`)
 

@@ -19,8 +19,7 @@ type StatefulNode struct {
 	Columns []string `json:"columns,omitempty"`
 	// Filters are the conditions that have been pushed below a join. Rows that fail them are not in the join's state.
 	Filters []string `json:"filters,omitempty"`
-	// Join is the join type. It is set only for SQL queries, where the planner chooses the type. Release 0.5 did not
-	// store it.
+	// Join is the join type. It is set only for SQL queries, where the planner chooses the type. Old lists lack it.
 	Join relation.JoinType `json:"join,omitempty"`
 	// OnArrival is set for a join that emits matches as soon as rows arrive. Such a join has a different state format.
 	OnArrival bool `json:"on_arrival,omitempty"`

@@ -20,7 +20,7 @@ const settleAfter = time.Second
 // settleEarlier sets Version.Settled in the replaced versions of q that are due. That releases their state, their
 // views and their backfills, whatever the retention is.
 func (t *Trimmer) settleEarlier(ctx context.Context, q *catalogue.Query) error {
-	if t.Version != nil && !t.Version().Has(feature.Changes) { // release 0.8 expects all logs of a version
+	if t.Version != nil && !t.Version().Has(feature.Changes) { // an older node expects all logs of a version
 		return nil
 	}
 	for i, v := range q.Earlier {

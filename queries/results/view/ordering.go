@@ -16,7 +16,7 @@ type sortKey struct {
 	Path       []string // leads to the value
 	Descending bool
 	Type       sqltype.Type `json:",omitzero"` // see sortedAs
-	// Numeric and Time are set only in indexes of release 0.5. No request matches such an index, so it is never read.
+	// Numeric and Time are set only in old indexes. No request matches such an index, so it is never read.
 	Numeric bool           `json:",omitempty"`
 	Time    codecs.Logical `json:",omitempty"`
 }

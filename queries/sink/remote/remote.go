@@ -27,8 +27,8 @@ type Progress struct {
 	Skipped  int64      `json:"skipped,omitempty"` // rows before From that the target has refused
 	LastSkip *sink.Skip `json:"last_skip,omitempty"`
 	Omitted  []string   `json:"omitted,omitempty"` // new fields that records in Kafka lack
-	// Run is a random part of the name by which the target knows the sink, "" if release 0.2 has sent the first
-	// batch to a webhook. It changes between two batches after the data, or the target, was restored from a backup.
+	// Run is a random part of the name by which the target knows the sink, "" in the old progress of a webhook.
+	// It changes between two batches after the data, or the target, was restored from a backup.
 	Run string `json:"run,omitempty"`
 	// Members are the members that have been written to a table, if the query does not determine them. A row that lacks
 	// one of them clears its column.
@@ -43,7 +43,7 @@ type Progress struct {
 	Retired string `json:"retired,omitempty"`
 	// PositionsFrom is an offset in Kafka's topic of positions. No record before it has a position beyond From.
 	PositionsFrom int64 `json:"positions_from,omitempty"`
-	// PositionsTopic and TransactionalIDPrefix say where in Kafka the position is. Release 0.7 leaves them empty.
+	// PositionsTopic and TransactionalIDPrefix say where in Kafka the position is. Empty means the defaults.
 	PositionsTopic        string `json:"positions_topic,omitempty"`
 	TransactionalIDPrefix string `json:"transactional_id_prefix,omitempty"`
 	// Diverged means that the data or the table was restored from a backup or that the table was emptied, and that the

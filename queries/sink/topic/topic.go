@@ -85,7 +85,7 @@ type Producer interface {
 // its own, the position, which is written in the same transaction as the records. So this document is written only from
 // time to time.
 //
-// Shards is empty until the first write. Release 0.1 had no positions, and used End: see repeat.go.
+// Shards is empty until the first write. An old progress has End in place of positions: see repeat.go.
 type progress struct {
 	Topic   string     `json:"topic"`
 	TopicID uint64     `json:"topic_id"`
@@ -156,7 +156,7 @@ func (t *writer) Open(ctx context.Context) (err error) {
 		return t.replace(ctx, topic, saved.From)
 	}
 	t.keyHash = topic.KeyHash
-	counted := saved.Partitions > 0 // release 0.1 did not record the number, because it could not change
+	counted := saved.Partitions > 0 // an old progress lacks the number
 	if !counted {
 		saved.Partitions = topic.Partitions
 	}

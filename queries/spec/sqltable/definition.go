@@ -71,7 +71,7 @@ type Definition struct {
 	// Sampled means that the names of the columns are those in the newest records, so that other records may have more.
 	Sampled bool   `json:"sampled,omitempty"`
 	Select  string `json:"select,omitempty"` // of a View
-	// Bindings keep the meaning of the names in Select. Views stored by release 0.6 and earlier have none.
+	// Bindings keep the meaning of the names in Select. Old views have none.
 	Bindings []sql.Binding `json:"bindings,omitempty"`
 	// MadeTopic is the ID of the topic if it was created together with the declaration.
 	MadeTopic uint64 `json:"made_topic,omitempty"`

@@ -77,7 +77,7 @@ func forbidden(format string, args ...any) error {
 }
 
 // CreatorWarnings returns a warning for the name and for each database of q that its creator's token did not cover.
-// Releases up to 0.7 accepted such queries.
+// Only old stored queries can be in that state.
 func CreatorWarnings(q *catalogue.Query) (warnings []string) {
 	hasForeignName := !creatorCovers(q, q.Name)
 	if q.Claim != nil {

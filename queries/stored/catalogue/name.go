@@ -13,7 +13,7 @@ import (
 // A query and a topic may have the same name, because clients of Kafka create topics by asking for them. In SQL, the
 // name means the older of the two, so that it does not change its meaning.
 
-// Claim records what a query's name meant when the query was created. Release 0.5 and older ones do not write it.
+// Claim records what a query's name meant when the query was created. Old entries have none.
 type Claim struct {
 	Topic uint64 `json:"topic,omitempty"` // the ID of the topic that had the name; 0 if there was none
 	// Foreign means that the token of the creator did not cover the name. Otherwise a client could take the names of

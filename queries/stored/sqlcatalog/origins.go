@@ -35,7 +35,7 @@ func originsOf(table catalogue.StoredTable) origins {
 	return all
 }
 
-// familyOf returns the family of a column. Release 0.5 has stored only the name of the type, and a source adds the
+// familyOf returns the family of a column. An old description has only the name of the type, and a source adds the
 // family when it next reaches its database. Until then, any type that SQL does not know counts as FamilyOther.
 func familyOf(c store.Column) store.Family {
 	if c.Family != "" || c.Type != store.Text || c.Meaning != "" {

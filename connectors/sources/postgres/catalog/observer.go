@@ -68,7 +68,7 @@ type Observed struct {
 	Snapshot pgsql.Snapshot
 	Horizon  uint64 // the snapshot's xmin: all transactions with a lower ID had ended
 	// Labels is a sorted list of fingerprints, one for each enum value and each composite type that the columns use. It
-	// reveals the changed types of a table that release 0.4 has stored.
+	// reveals the changed types of a table that was stored without Versions.
 	Labels  []string
 	Problem string // why the table cannot be replicated, with advice; "" if it can
 }

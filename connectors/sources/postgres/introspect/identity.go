@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Identity has the identifiers that release 0.4 has stored in place of Versions. Their texts must not change.
+// Identity has the identifiers that old shapes have in place of Versions. Their texts must not change.
 type Identity struct {
 	// Table covers the OID of the table, those of its partitions, and the membership in the publication. It also changes
 	// with every ALTER PUBLICATION that sets options or the owner.

@@ -39,7 +39,7 @@ type Relation struct {
 	// Versions changes whenever the table may have other rows than its changes say. Storage has the keys of its Files.
 	Versions Versions
 	Storage  map[uint32]Storage
-	Identity Identity // what release 0.4 has stored instead
+	Identity Identity // what old shapes have instead
 	// Enums has an entry for each of the Columns that has enums, by its Number.
 	Enums map[int16]*Enums
 	// Problems are the reasons why it cannot be followed, and warnings. Not being Published is not among them.
@@ -53,7 +53,7 @@ type Column struct {
 	TypeOID  uint32
 	Modifier int32
 	Text     pgtext.Type
-	// Version is the transaction that has last written the column's row in pg_attribute, or 0 if release 0.4 has stored
-	// the column. Besides ALTER TYPE, harmless statements write that row too, such as SET DEFAULT.
+	// Version is the transaction that has last written the column's row in pg_attribute, or 0 in an old shape.
+	// Besides ALTER TYPE, harmless statements write that row too, such as SET DEFAULT.
 	Version uint32 `json:",omitempty"`
 }

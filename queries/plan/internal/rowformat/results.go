@@ -168,6 +168,6 @@ func (d *resultDecoder) Misfits() []string { return nil }
 
 // WhyUnstamped explains why some results of a query have no event time, and how to get one.
 func WhyUnstamped(query string) string {
-	return fmt.Sprintf(`releases up to 0.3 did not store event times with results; %s computes them again`,
+	return fmt.Sprintf(`an earlier release has stored these results without event times; %s computes them again`,
 		howto.RestartQuery.For(query))
 }
