@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,7 +9,9 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/debezium"
 	"leat/log/bus"
+	"leat/queries/plan/sample"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
 )
@@ -120,4 +123,17 @@ func (p *Plan) decoding(source int, paths []codecs.Path) string {
 	}
 	in, number := p.stageOf(source)
 	return fmt.Sprint(format, s.Message, s.Debezium, s.UnpacksAny, in.records(number).Rewritten)
+}
+
+// ReadsConvertedValues reports whether the schema of a source with an envelope has a time or a document in a column
+// that is read. Changes in JSON may have a schema or not, so the result is false once all of them have expired.
+func (s *Source) ReadsConvertedValues(ctx context.Context, topics bus.Topics) bool {
+	row := s.Sampled().RowType(ctx, sample.NewReader(ctx, topics, topics))
+	if row == nil && s.Options != nil && s.Options.Pinned != nil {
+		row = s.Options.Converted(s.Options.Pinned)
+	}
+	isConverted := func(t *codecs.Type) bool { return t.Logical != codecs.NoLogical && t.Logical != codecs.LogicalUUID }
+	return row != nil && slices.ContainsFunc(row.Fields, func(f codecs.TypeField) bool {
+		return debezium.Reads(s.Paths, codecs.MemberPath(f.Name)) && f.Type.Contains(isConverted)
+	})
 }

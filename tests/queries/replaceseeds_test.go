@@ -96,7 +96,8 @@ func (e *expiring) expire(topics ...string) {
 
 // overAll returns a spec that reads the twins of its tables.
 var overAll = strings.NewReplacer(`"topic":"in"`, `"topic":"all_in"`, `"topic":"names"`, `"topic":"all_names"`,
-	`"query":"q"`, `"query":"fresh"`, `"kv":"latest"`, `"kv":"fresh"`).Replace
+	`"query":"q"`, `"query":"fresh"`, `"kv":"latest"`, `"kv":"fresh"`,
+	`{"in":`, `{"all_in":`, `\"in\"`, `\"all_in\"`).Replace
 
 // wantLike checks that a query has the rows of its twin, also after further changes.
 func (e *expiring) wantLike(name, twin string) {
@@ -124,6 +125,11 @@ func namedItems(aggregate string) string {
 		`"group_by":[{"k":"right.name"}],"aggregate":{"n":"` + aggregate + `"}`
 }
 
+func selectItems(list string) string {
+	return `"tables":{"in":{"columns":{"id":"int","g":"int","x":"numeric"},"key":["id"]}},` +
+		`"sql":"SELECT g AS k, ` + list + ` FROM \"in\" GROUP BY g"`
+}
+
 // TestReplaceFromStoredRows: a query over tables whose records have expired gets the rows of a fresh run over all
 // records, and so do its sink and its reader. That also holds for a second replacement.
 func TestReplaceFromStoredRows(t *testing.T) {
@@ -138,6 +144,7 @@ func TestReplaceFromStoredRows(t *testing.T) {
 		"spilled":       {itemSums + spills, itemRanges + spills, 6000, []string{"in"}},
 		"join":          {namedItems("sum(left.x)"), namedItems("max(left.x)"), 100, []string{"in", "names"}},
 		"one side":      {namedItems("sum(left.x)"), namedItems("count()"), 100, []string{"names"}},
+		"SQL":           {selectItems("sum(x) AS n"), selectItems("count(DISTINCT x) AS n, avg(x)"), 100, []string{"in"}},
 		"a further one": {itemSums, namedItems("sum(left.y)"), 100, []string{"in"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -163,7 +170,7 @@ func TestReplaceFromStoredRows(t *testing.T) {
 				e.create(named("fresh_r", overAll(reader)))
 				e.wantLike("q", "fresh")
 				e.expire(c.expired...)
-				e.replace(t.Context(), named("q", next+`,"having":"n >= 0"`))
+				e.replace(t.Context(), named("q", next+`,"emit":{"changes":{"every":"1s"}}`))
 				e.wantLike("q", "fresh")
 				e.wantLike("r", "fresh_r")
 				if got, want := e.bus.Namespace("latest"), e.bus.Namespace("fresh"); !maps.Equal(got, want) {

@@ -315,7 +315,7 @@ func (rb *rebuilder) handoverOfReader(ctx context.Context, q *catalogue.Query) (
 	waits, _ := p.Waits()
 	h := &catalogue.Handover{SameTime: waits, Readers: true, Except: w.Handover.Except, Halt: true}
 	if h.SeedsReaders = w.Handover.SeedsReaders; h.SeedsReaders {
-		h.Seeds = rb.losses.SeedsOfReader(q, p)
+		h.Seeds = rb.losses.SeedsOfReader(ctx, q, p)
 	}
 	h.Alarms, _ = continuedAlarms(q, p, p)
 	h.Difference, err = rb.compiler.differenceBetween(ctx, q, q)

@@ -221,7 +221,7 @@ func (s *Service) planSeeds(
 	has, err := s.compiler.clusterHas(ctx, feature.Seeds)
 	var obstacles map[int]error
 	if h := built.Handover; has {
-		h.Seeds, obstacles = s.losses.Seeds(q, built, old, next)
+		h.Seeds, obstacles = s.losses.Seeds(ctx, q, built, old, next)
 		h.SeedsReaders = h.Readers
 	}
 	return s.losses.OfHandover(ctx, q, built, next, obstacles), err

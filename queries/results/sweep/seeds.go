@@ -17,7 +17,9 @@ import (
 // Seeds chooses the tables of next that start with the rows in the state of q: those that would lose records if they
 // read the log. It also returns, by source, why the other such tables cannot. p is the plan of next, and old that of q,
 // or p if q no longer has one.
-func (l Losses) Seeds(q, next *catalogue.Query, old, p *plan.Plan) (seeds plan.Seeds, obstacles map[int]error) {
+func (l Losses) Seeds(
+	ctx context.Context, q, next *catalogue.Query, old, p *plan.Plan,
+) (seeds plan.Seeds, obstacles map[int]error) {
 	saved, _, err := checkpoint.Load(l.Docs, q.Shard, q.ID)
 	if err != nil {
 		return nil, nil // OfHandover reports it
@@ -35,7 +37,7 @@ func (l Losses) Seeds(q, next *catalogue.Query, old, p *plan.Plan) (seeds plan.S
 			if loss := l.ofReplay(*source, next.Handover, saved.Sources[from]); loss.Text == "" || loss.Err != nil {
 				continue
 			}
-			if s, err := seedOf(table{q, old, from}, table{next, p, number}, &saved); err != nil {
+			if s, err := l.seedOf(ctx, table{q, old, from}, table{next, p, number}, &saved); err != nil {
 				obstacles[number] = cmp.Or(obstacles[number], err)
 			} else {
 				seeds = append(seeds, s)
@@ -54,7 +56,7 @@ type table struct {
 
 // seedOf returns the Seed with which next gets the rows of old, whose checkpoint is saved. The error is a clause about
 // these rows.
-func seedOf(old, next table, saved *checkpoint.Checkpoint) (s plan.Seed, err error) {
+func (l Losses) seedOf(ctx context.Context, old, next table, saved *checkpoint.Checkpoint) (s plan.Seed, err error) {
 	was, is := old.Parsed.Topics()[old.source], next.Parsed.Topics()[next.source]
 	switch source := &next.plan.Sources[next.source]; {
 	case old.plan == next.plan && !readAlike(old.Query, next.Query):
@@ -67,7 +69,8 @@ func seedOf(old, next table, saved *checkpoint.Checkpoint) (s plan.Seed, err err
 		return s, errors.New(`stem from another "start"`)
 	case source.Cuts && (next.Handover.NewTables || saved.HasRound() && saved.SavedEpoch().HoldsChanges()):
 		return s, errors.New("do not show a state of the present tables")
-	case !next.plan.DecodesLike(next.source, old.plan, old.source) || old.HasRawValues(was):
+	case !next.plan.DecodesLike(next.source, old.plan, old.source),
+		old.HasRawValues(was) && source.ReadsConvertedValues(ctx, l.Topics):
 		return s, errors.New("have been decoded in another way")
 	case old.HasRoundedKey(&old.plan.Sources[old.source]):
 		return s, errors.New("have rounded numbers in their keys")
@@ -106,10 +109,10 @@ func withObstacle(loss Loss, obstacle error) Loss {
 }
 
 // SeedsOfReader returns the Seeds of r, whose plan is p, for a handover that follows that of a query which it reads.
-func (l Losses) SeedsOfReader(r *catalogue.Query, p *plan.Plan) plan.Seeds {
+func (l Losses) SeedsOfReader(ctx context.Context, r *catalogue.Query, p *plan.Plan) plan.Seeds {
 	v := r.Version
 	v.Handover = &catalogue.Handover{Halt: true}
-	seeds, _ := l.Seeds(r, r.WithVersion(v, catalogue.Building), p, p)
+	seeds, _ := l.Seeds(ctx, r, r.WithVersion(v, catalogue.Building), p, p)
 	return seeds
 }
 
@@ -122,7 +125,7 @@ func (l Losses) ofReader(
 	}
 	if records.Text != "" && h.SeedsReaders {
 		if p, err := l.Catalogue.Compile(ctx, r); err == nil {
-			records, _ = l.of(r, r, "", rerun, l.SeedsOfReader(r, p)...)
+			records, _ = l.of(r, r, "", rerun, l.SeedsOfReader(ctx, r, p)...)
 		} else if fault.Retryable(err) {
 			records = Uncertain(err)
 		}
