@@ -42,6 +42,9 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 		var backlog [][]log.Offset
 		r.monitor.AwaitsWriter(w.Name)
 		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *checkpoint.Checkpoint) (ready bool, err error) {
+			if q.NeedsUpgrade() && r.query.Handover != nil { // it has no job until its readers have been replaced
+				return true, nil
+			}
 			if q.HasOutdatedResults(saved) {
 				return false, nil
 			}
