@@ -26,7 +26,7 @@ type Seed struct {
 	Number int `json:"number"` // of the table operator in the predecessor's state
 	// Columns names the first cells of the stored rows, as statecompat.StatefulNode does.
 	Columns []string `json:"columns"`
-	// LooseNames means that the rows may have the aliases that releases up to 0.6 wrote.
+	// LooseNames means that the rows may have old aliases, which name a key by its decoded value alone.
 	LooseNames bool `json:"loose_names,omitempty"`
 }
 
@@ -65,8 +65,8 @@ func (p *Plan) TableID(source int) string {
 	return ""
 }
 
-// WithRecordKeyColumn returns the columns that the table of a source had in release 0.3. If its key is a single field,
-// key() was the first attribute of the record, whether or not the query read it.
+// WithRecordKeyColumn returns the columns of an old stored table that has a column for key(). If its key is a single
+// field, that is the first attribute of the record, whether or not the query reads it.
 func (p *Plan) WithRecordKeyColumn(source int, columns []string) []string {
 	const name = "meta " + lower.RecordKey
 	from := p.sourceStep(source)

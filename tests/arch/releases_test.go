@@ -45,11 +45,13 @@ var mayNameReleases = []string{
 	"internal/feature",
 	"operators/aggregates/distinctlog.go",
 	"operators/joins/oldindex.go",
+	"operators/tables/loosealiases.go",
 	"queries/engine/internal/state",
 	"queries/sink/topic/repeat.go",
 	"queries/source/store/table.go",
 	"queries/spec/writer.go",
 	"queries/stored/catalogue/entry.go",
+	"queries/stored/catalogue/seed.go",
 	"queries/stored/catalogue/stamp.go",
 	"queries/stored/checkpoint",
 }
