@@ -256,7 +256,7 @@ func (c *cascade) withTableDefs(q *catalogue.Query, tableDefs *sqltable.Pins) (e
 	if errOld != nil || err != nil || !p.ComputesLike(old) {
 		return q.Entry, false
 	}
-	e, next.SQL = q.Entry, p.SQLPins()
+	e, next.SQL = q.Entry, v.KeptSQLPins(p)
 	if !p.HasPaceOf(old) {
 		e.Resumes++
 	}

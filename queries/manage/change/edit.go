@@ -190,7 +190,7 @@ func (s *Service) recordEdit(
 	if e.LabelsSeen, err = s.compiler.editedLabelsSeen(ctx, q, old, next); err != nil {
 		return err
 	}
-	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()
+	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), q.KeptSQLPins(next)
 	e.Edited = true
 	e.Reads, e.Tables, e.Places = next.Reads(), next.SourceTables(), next.Places()
 	if e.FirstDelays == nil && !slices.Equal(old.Delays(), next.Delays()) {

@@ -156,7 +156,7 @@ func (c *cascade) withNewNames(q *catalogue.Query, text []byte) (e catalogue.Ent
 	if errOld != nil || err != nil || !p.ComputesLike(old) {
 		return e, false
 	}
-	e.SQL = p.SQLPins()
+	e.SQL = q.KeptSQLPins(p)
 	return e, true
 }
 

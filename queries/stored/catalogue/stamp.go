@@ -5,6 +5,7 @@ import (
 
 	"leat/codecs/recordkey"
 	"leat/queries/plan"
+	"leat/queries/spec/sqltable"
 )
 
 // Stamp is the stored form of the revision and the plan.Semantics of a version. Version.decodeStamp reads it.
@@ -92,6 +93,17 @@ func (v *Version) Semantics() plan.Semantics {
 func (v *Version) NeedsUpgrade() bool {
 	revision, _ := v.decodeStamp()
 	return revision < plan.Revision
+}
+
+// KeptSQLPins returns the pins of p, a plan that keeps the state of v. Until v has been brought up to date, they keep
+// the number of its planner, which says how that state was computed.
+func (v *Version) KeptSQLPins(p *plan.Plan) *sqltable.Pins {
+	pins := p.SQLPins()
+	if pins != nil && v.SQL != nil && v.NeedsUpgrade() {
+		pins = pins.Clone()
+		pins.Planner = v.SQL.Planner
+	}
+	return pins
 }
 
 // HasRecordKeyColumn reports whether the stored rows of a table whose key is a single field also have key().
