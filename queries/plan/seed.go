@@ -126,14 +126,14 @@ func (p *Plan) decoding(source int, paths []codecs.Path) string {
 }
 
 // ReadsConvertedValues reports whether the schema of a source with an envelope has a time or a document in a column
-// that is read. Changes in JSON may have a schema or not, so the result is false once all of them have expired.
+// that is read. Changes in JSON may have a schema or not, so the result is true once all of them have expired.
 func (s *Source) ReadsConvertedValues(ctx context.Context, topics bus.Topics) bool {
-	row := s.Sampled().RowType(ctx, sample.NewReader(ctx, topics, topics))
+	row, known := s.Sampled().RowType(ctx, sample.NewReader(ctx, topics, topics))
 	if row == nil && s.Options != nil && s.Options.Pinned != nil {
-		row = s.Options.Converted(s.Options.Pinned)
+		row, known = s.Options.Converted(s.Options.Pinned), true
 	}
 	isConverted := func(t *codecs.Type) bool { return t.Logical != codecs.NoLogical && t.Logical != codecs.LogicalUUID }
-	return row != nil && slices.ContainsFunc(row.Fields, func(f codecs.TypeField) bool {
+	return !known || row != nil && slices.ContainsFunc(row.Fields, func(f codecs.TypeField) bool {
 		return debezium.Reads(s.Paths, codecs.MemberPath(f.Name)) && f.Type.Contains(isConverted)
 	})
 }

@@ -51,6 +51,7 @@ var mayNameReleases = []string{
 	"queries/source/store/table.go",
 	"queries/spec/writer.go",
 	"queries/stored/catalogue/entry.go",
+	"queries/stored/catalogue/oldvalues.go",
 	"queries/stored/catalogue/seed.go",
 	"queries/stored/catalogue/stamp.go",
 	"queries/stored/checkpoint",

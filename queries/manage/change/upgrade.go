@@ -143,7 +143,7 @@ func (u *upgrade) fit() (_ *plan.Plan, misfit string, _ error) {
 	if err := p.CheckState(); err != nil {
 		return p, err.Error(), nil
 	}
-	return p, u.q.OldValuesConflict(p), nil
+	return p, u.catalogue.OldValuesConflict(u.ctx, u.q, p), nil
 }
 
 // expires reports whether the query can take the step "continue".

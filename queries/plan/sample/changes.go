@@ -60,13 +60,15 @@ func (s *Source) decodeChanges(ctx context.Context, paths []codecs.Path, values 
 }
 
 // RowType returns the type of the rows in the newest changes of a source with an envelope, nil if they have no schema.
-func (s *Source) RowType(ctx context.Context, r Reader) *codecs.Type {
-	for _, about := range s.newestChanges(ctx, r, nil).about {
+// found is false if there are no such changes.
+func (s *Source) RowType(ctx context.Context, r Reader) (_ *codecs.Type, found bool) {
+	newest := s.newestChanges(ctx, r, nil).about
+	for _, about := range newest {
 		if about.Row != nil {
-			return about.Row
+			return about.Row, true
 		}
 	}
-	return nil
+	return nil, newest != nil
 }
 
 // Changes returns warnings about the newest changes of a source with an envelope, such as a column that has been

@@ -70,7 +70,8 @@ func (l Losses) seedOf(ctx context.Context, old, next table, saved *checkpoint.C
 	case source.Cuts && (next.Handover.NewTables || saved.HasRound() && saved.SavedEpoch().HoldsChanges()):
 		return s, errors.New("do not show a state of the present tables")
 	case !next.plan.DecodesLike(next.source, old.plan, old.source),
-		old.HasRawValues(was) && source.ReadsConvertedValues(ctx, l.Topics):
+		old.HasRawValues(was) && source.ReadsConvertedValues(ctx, l.Topics),
+		old.HadOtherProduceTime(old.plan.Sources[old.source]):
 		return s, errors.New("have been decoded in another way")
 	case old.HasRoundedKey(&old.plan.Sources[old.source]):
 		return s, errors.New("have rounded numbers in their keys")

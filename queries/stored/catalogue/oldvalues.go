@@ -1,14 +1,103 @@
 package catalogue
 
 import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"leat/dataflow"
+	"leat/queries/expr"
 	"leat/queries/plan"
+	"leat/queries/relation"
 )
 
 // OldValuesConflict says why today's rules would give wrong rows over the state of q, which needs an upgrade and has
 // the plan p. It returns "" if they can continue that state.
-func (q *Query) OldValuesConflict(p *plan.Plan) string {
-	if p.Retracts() {
-		return "a change of a row might not undo what an earlier release has computed from it"
+func (c *Catalogue) OldValuesConflict(ctx context.Context, q *Query, p *plan.Plan) string {
+	for i, source := range q.Parsed.Topics() {
+		switch {
+		case q.HasRawValues(source) && p.Sources[i].ReadsConvertedValues(ctx, c.topics):
+			return fmt.Sprintf("release 0.3 has stored the columns of %q as Debezium sent them", source.Topic)
+		case q.HasRoundedKey(&p.Sources[i]):
+			return fmt.Sprintf("release 0.5 has rounded the numbers in the keys of %q", source.Topic)
+		case q.StatefulNodes == nil && q.HasRecordKeyColumn() && p.LacksRecordKeyColumn(i):
+			return fmt.Sprintf("release 0.3 has stored the rows of %q with other columns", source.Topic)
+		}
+	}
+	if q.SQL != nil && q.SQL.Planner == 1 && p.SQLPins().HasTimeUnits() {
+		return "release 0.5 has taken all integer times for milliseconds"
+	}
+	differs := func(n *relation.Node) bool { return hadOtherState(p, n) }
+	if !q.ExactKeys && (p.RanksJoinRows() || p.HasNode(differs)) {
+		return "release 0.4 has stored its rows in another form, or under other keys"
+	}
+	for _, e := range p.KeyExpressions() {
+		if q.hadOtherValues(p, e) {
+			return fmt.Sprintf("an earlier release has computed other values for %s", e)
+		}
 	}
 	return ""
+}
+
+// These match the time patterns that release 0.3 applied in another way: with optional sections, and in parse_time also
+// with a weekday, with a two-digit year or without a year.
+var (
+	changedFormat = regexp.MustCompile(`\[`)
+	changedParse  = regexp.MustCompile(`[\[Eec]|(^|[^yuY])[yuY]{2}($|[^yuY])|^[^yuY]*$`)
+)
+
+// hadOtherValues reports whether the release that created q may have computed other values for e.
+func (q *Query) hadOtherValues(p *plan.Plan, e *expr.Expr) bool {
+	has := func(is func(plan.Source) bool) bool { return slices.ContainsFunc(p.Sources, is) }
+	if q.SQL != nil { // the numbers in jsonb were floats
+		readsJSONB := func(s plan.Source) bool { return s.SQLTable != nil && s.SQLTable.ExactPaths(s.Paths) != nil }
+		return q.SQL.Planner < lastPlanner && e.Kinds()&expr.KindOther != 0 && has(readsJSONB)
+	}
+	switch {
+	case q.Release != "0.4" && (e.Calls("initcap", nil) || // up to 0.3
+		e.Calls("format_time", changedFormat.MatchString) || e.Calls("parse_time", changedParse.MatchString) ||
+		strings.Contains(e.String(), "produce_time") && has(q.HadOtherProduceTime)):
+		return true
+	case !q.ExactKeys && (e.DividesDecimals() || e.ComputesWithTimes() || // up to 0.4
+		p.Unnests && p.HasStages() && e.ConvertsChanges()):
+		return true
+	}
+	return !q.DecodedRecords && e.RestoresBytes(p.Unnests) // up to 0.6
+}
+
+// HadOtherProduceTime reports whether the bare name produce_time has changed its meaning in a source. It was null up to
+// release 0.2, and never null in release 0.3.
+func (q *Query) HadOtherProduceTime(s plan.Source) bool {
+	wasNull := q.Release == "0.2" || q.Release == "" && q.Sessions == 0
+	return q.Release != "0.4" && slices.ContainsFunc(s.Meta, func(m dataflow.MetaColumn) bool {
+		return m.Bare && (m.Of == dataflow.GivenTime || m.Of == dataflow.ProduceTime && wasNull)
+	})
+}
+
+// hadOtherState reports whether release 0.4 may have stored the rows of a node in another form, or under other keys.
+func hadOtherState(p *plan.Plan, n *relation.Node) bool {
+	bare := strings.NewReplacer("(", "", ")", "", " ", "", "left.", "").Replace
+	switch op := n.Op.(type) {
+	case relation.Project: // it took a field for a part of the key if it was spelled like that part
+		return slices.ContainsFunc(n.Inputs[0].Key, func(part relation.Column) bool {
+			isSpelled := func(o relation.Output) bool {
+				return o.Expr.Tree != nil && bare(o.Expr.Tree.String()) == bare(part.Name)
+			}
+			yields := func(o relation.Output) bool { return o.Expr.Yields(part) }
+			return slices.ContainsFunc(op.Outputs, isSpelled) && !slices.ContainsFunc(op.Outputs, yields)
+		})
+	case relation.Join: // it assumed that the keys of other queries are never null
+		return p.Reads() != nil && len(n.Key) > 0 && n.Key[len(n.Key)-1].IsPresent()
+	case relation.TemporalFilter: // it copied the rows of a table
+		scan, _ := relation.Find[relation.Scan](n)
+		return scan.Table && !n.Facts().Combines
+	case relation.Aggregate: // it grouped by the whole value of "lag" if a path led into that
+		return slices.ContainsFunc(op.Keys, func(k relation.Output) bool {
+			_, isColumn := k.Expr.Column()
+			return k.Plain && !isColumn && relation.Has[relation.Lag](n)
+		})
+	}
+	return false
 }

@@ -43,7 +43,8 @@ func (b *Binding) bindEnvelope(s *topicSource, inLastStage bool) {
 	if b.withoutRowTypes && inLastStage {
 		fields.Row = nil
 	} else if b.PresentTypes && s.Info.Name != "" {
-		fields.Row = cmp.Or(s.Sampled().RowType(b.ctx, sample.NewReader(b.ctx, b.Topics, b.Records)), fields.Row)
+		sampled, _ := s.Sampled().RowType(b.ctx, sample.NewReader(b.ctx, b.Topics, b.Records))
+		fields.Row = cmp.Or(sampled, fields.Row)
 	}
 	b.hasRowTypes = b.hasRowTypes || inLastStage && fields.Row != nil
 	s.FormatID += " in debezium " + s.Options.String()
