@@ -222,6 +222,17 @@ torture:
 	$(GO) test ./tests/torture -parallel 3 -run '$(RUN)' $(LONG_RUN) && \
 	LEAT_RELEASE_PROGRAM=$$old/leat $(GO) test ./tests/oracle -run '^TestEditsAfterAnUpgrade$$' $(LONG_RUN)
 
+# Writes tests/upgrade/testdata again, with the releases that have computed its queries. A data directory has the name
+# of its host, so they run under a neutral one.
+.PHONY: upgrade-data
+upgrade-data:
+	@old=$$(mktemp -d); trap 'rm -r $$old' EXIT; \
+	for r in 0.3:cc6a6faf 0.4:25bb44a5 0.5:7f81e304 0.6:b79a355e; do \
+		mkdir $$old/$${r%:*} && git archive $${r#*:} | tar -x -C $$old/$${r%:*} && \
+		$(GO) build -C $$old/$${r%:*} -o $$old/leat-$${r%:*} ./cmd/leat || exit; \
+	done; \
+	unshare -r -u sh -c 'hostname node && exec "$$@"' - $(GO) test ./tests/upgrade -count 1 -update $$old
+
 # Runs the oracle with SEEDS seeds and GRAPHS graphs, the simulation of transactions, and TPC-H at the scale TPCH.
 .PHONY: oracle
 oracle:
