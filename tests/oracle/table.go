@@ -58,8 +58,17 @@ func (c *TableCase) JSON() []byte {
 	return []byte(text)
 }
 
-// GenerateTable returns the case of a seed.
+// GenerateTable returns the case of a seed. A case in which an expression fails has no envelope. Behind one, the engine
+// computes with a value as Debezium may have sent it, such as an object as its text, which the oracle does not model.
 func GenerateTable(seed uint64) *TableCase {
+	c := generateTable(seed, true)
+	if c.Debezium && c.fails() {
+		return generateTable(seed, false)
+	}
+	return c
+}
+
+func generateTable(seed uint64, mayHaveEnvelope bool) *TableCase {
 	g := newGenerator(seed, 20, leaves{})
 	g.temper()
 	g.join, g.crowd, g.nested, g.broken = false, false, false, pick(g, 0, 0, 0.05)
@@ -102,7 +111,7 @@ func GenerateTable(seed uint64) *TableCase {
 		q.Top = g.top(q)
 	}
 	c.Every = pick[int64](g, 0, 0, 100, 1000)
-	if g.chance(0.2) {
+	if g.chance(0.2) && mayHaveEnvelope {
 		c.Debezium, g.broken = true, 0
 	}
 	c.ByField = q.Join != nil && g.chance(0.3)
@@ -326,8 +335,8 @@ func (c *TableCase) Present(rounds int) []string {
 	return rows
 }
 
-// Fails reports whether an expression fails for a row that the tables have after any round.
-func (c *TableCase) Fails() bool {
+// fails reports whether an expression fails for a row that the tables have after any round.
+func (c *TableCase) fails() bool {
 	for n := range c.Rounds {
 		if out := c.evaluate(n + 1); out.Counts.DeadLettered > 0 || len(out.Failed) > 0 {
 			return true
