@@ -112,8 +112,7 @@ func Parse(text []byte, zones codecs.ZoneRules) (*Query, spec.Problems) {
 }
 
 // Parse parses the text of a query that may read other queries and database tables. It uses only Zones, Others, Tables,
-// SQLTables, Limited, Semantics and, if it is set, Topics. The query is nil only if the text is SQL or not a JSON
-// object.
+// SQLTables, Limited and, if it is set, Topics. The query is nil only if the text is SQL or not a JSON object.
 func (n Names) Parse(text []byte) (*Query, spec.Problems) { return n.ParseDraft(spec.Text(text)) }
 
 // ParseDraft is like Parse, for a query that may have no text.

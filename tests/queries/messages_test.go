@@ -93,7 +93,7 @@ func TestRebuildOfMessageFrom06(t *testing.T) {
 				m := startManager(t, querytest.Bus(t, []string{oldest, beat}), "one", func(c *manage.ManagerConfig) {
 					c.Formats = formats.New(registry)
 				})
-				defer m.stop()
+				m.stop() // otherwise the query is upgraded before the rebuild
 				m.createAs06(named("q", body))
 				p, warnings := m.planAndRebuild([]byte(named("q", body)))
 				warns := strings.Contains(strings.Join(warnings, " "), "as Beat instead of Order")

@@ -11,7 +11,9 @@ import (
 
 	"leat/internal/fault"
 	"leat/queries/manage"
+	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/stored/catalogue"
 )
 
 // pairedSides joins the records of topic "in" that have the field l with those that have the field r.
@@ -85,19 +87,19 @@ func TestEditOfPairs(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		from, to string
-		of06     bool
+		ordered  bool
 		keeps    bool
 	}{
 		{from: ``, to: emitChanges},
-		{from: ``, to: emitChanges, of06: true},
+		{from: ``, to: emitChanges, ordered: true},
 		{from: emitChanges, to: ``},
 		{from: emitChanges, to: emitChanges + `,"filter":"left.k != 7"`, keeps: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := startManager(t, querytest.Bus(t, []string{pairAt(1)}), "one")
 			defer m.stop()
-			if c.of06 {
-				m.createAs06(named("q", pairedKeys+c.from))
+			if c.ordered {
+				m.storeSpec(orderedJoins, named("q", pairedKeys+c.from))
 			} else {
 				m.create(named("q", pairedKeys+c.from))
 			}
@@ -109,16 +111,16 @@ func TestEditOfPairs(t *testing.T) {
 	}
 }
 
-// TestPairsOfRelease06: a query that release 0.6 has stored keeps its ordered join until it is rebuilt.
-func TestPairsOfRelease06(t *testing.T) {
+var orderedJoins = catalogue.NewStamp(plan.Semantics{Choices: plan.Choices{OrderedJoins: true}})
+
+// TestOrderedJoins: a query with Choices.OrderedJoins keeps its ordered join until it is rebuilt.
+func TestOrderedJoins(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, []string{pairAt(1), pairAt(200)}), "one")
 		defer m.stop()
 		text := named("q", pairedCounts+emitChanges)
-		m.createAs06(text)
-		m.wantResults(`{"n":1}`)
-		m.must(m.restartAnyway)
+		m.storeSpec(orderedJoins, text)
 		m.wantResults(`{"n":1}`)
 		wantJoins(t, m, `null`)
 		if _, err := m.rebuild(text); err != nil {

@@ -151,7 +151,7 @@ func TestChangesBehindAJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
 		m := startManager(t, b, "one")
-		m.createAs06(`{"name":"q","join":{"on":[["k","k"]],"window":{"within":5},"left":{"topic":"in","event_time":"t"},"right":{"topic":"in","event_time":"t"}},
+		m.storeSpec(orderedJoins, `{"name":"q","join":{"on":[["k","k"]],"window":{"within":5},"left":{"topic":"in","event_time":"t"},"right":{"topic":"in","event_time":"t"}},
 			"group_by":["left.k"],"aggregate":{"n":"count()"},"max_state_bytes":1000000,"emit":"changes"}`)
 		m.wantResults()
 		querytest.Append(t, b, 0, `{"t":3,"k":"b"}`)

@@ -56,9 +56,10 @@ func (s *Service) planReplacement(
 func (s *Service) planRebuild(ctx context.Context, q, built *catalogue.Query, next *plan.Plan) plannedLosses {
 	bySchemas := s.compiler.lossesBySchemas(ctx, q, next)
 	f := plannedLosses{
-		action:   fmt.Sprintf("rebuilding query %q", q.Name),
-		losses:   append(s.losses.WithReaders(q, built), bySchemas...),
-		warnings: slices.Concat(s.losses.Warnings(q, built), bySchemas.Warnings(q.Name), s.compiler.formerLabels(ctx, q, next)),
+		action: fmt.Sprintf("rebuilding query %q", q.Name),
+		losses: append(s.losses.WithReaders(q, built), bySchemas...),
+		warnings: slices.Concat(s.losses.Warnings(q, built), bySchemas.Warnings(q.Name),
+			s.compiler.formerLabels(ctx, q, next)),
 	}
 	if q.Paused {
 		f.warnings = append(f.warnings, "the query is paused, so the rebuild waits until it is resumed")

@@ -25,6 +25,7 @@ func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string)
 	names := m.Changes.PlanNames(ctx)
 	stamp := catalogue.Stamp{Release: "0.4", Sessions: 1, ExactKeys: true, PushesFilters: true}
 	names.Semantics = (&catalogue.Version{Stamp: stamp}).Semantics()
+	names.History = nil // that release inferred no Protobuf message
 	names.SQLTables = tables.Resolver(ctx, names)
 	p, _, problems := names.Compile(ctx, []byte(text))
 	if len(problems) > 0 {
