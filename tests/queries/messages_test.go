@@ -8,9 +8,11 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/internal/loss"
+	"leat/log/bus"
 	"leat/queries/manage"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/stored/catalogue"
 )
 
 func TestInferredMessageIsKept(t *testing.T) {
@@ -93,8 +95,9 @@ func TestRebuildOfMessageFrom06(t *testing.T) {
 				m := startManager(t, querytest.Bus(t, []string{oldest, beat}), "one", func(c *manage.ManagerConfig) {
 					c.Formats = formats.New(registry)
 				})
-				m.stop() // otherwise the query is upgraded before the rebuild
+				m.stop() // an upgrade could replace the query before the rebuild does
 				m.createAs06(named("q", body))
+				m.raiseRevision()
 				p, warnings := m.planAndRebuild([]byte(named("q", body)))
 				warns := strings.Contains(strings.Join(warnings, " "), "as Beat instead of Order")
 				if got := p.Sources[0].Protobuf().Inferred; got != want || warns != (want != "") {
@@ -102,6 +105,23 @@ func TestRebuildOfMessageFrom06(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// raiseRevision gives the query "q" the present revision, as an upgrade does that continues its state.
+func (m *managed) raiseRevision() {
+	m.t.Helper()
+	err := m.catalogue.Change(m.t.Context(), func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		q, err := m.catalogue.Find("q")
+		if err != nil {
+			return true, err
+		}
+		e := q.Entry
+		e.Stamp = catalogue.NewStamp(q.Semantics())
+		return false, catalogue.Put(t, e)
+	})
+	if err != nil {
+		m.t.Fatal(err)
 	}
 }
 

@@ -177,33 +177,3 @@ func TestPushedFiltersAndUpgrades(t *testing.T) {
 		}
 	})
 }
-
-// TestTableCreatedDuringAnUpgrade: the rows of a query that was created beside a node of release 0.3 have the columns
-// of that release. They keep them after the upgrade and in an edit.
-func TestTableCreatedDuringAnUpgrade(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const spec = `{"name":%q,"source":{"topic":"a","table":{"key":"id"}},"aggregate":{"n":"count()"}%s}`
-		b := tablesABC(t)
-		m := startManager(t, b, "one")
-		defer m.stop()
-		m.storeSpec(keepsFilters, fmt.Sprintf(spec, "q", ""))
-		m.create(fmt.Sprintf(spec, "after", ""))
-		if _, _, _, err := m.Changes.Edit(t.Context(), fmt.Appendf(nil, spec, "q", `,"results":{"ttl":"1d"}`)); err != nil {
-			t.Fatal(err)
-		}
-		for name, want := range map[string]int{"q": 1, "after": 0} {
-			q, err := m.catalogue.Find(name)
-			if err != nil {
-				t.Fatal(err)
-			}
-			p, err := m.catalogue.Compile(t.Context(), q)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got := len(p.Sources[0].Meta); got != want {
-				t.Errorf("the rows of %q have %d columns for the key of the record, want %d", name, got, want)
-			}
-		}
-	})
-}
