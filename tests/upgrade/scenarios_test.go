@@ -112,6 +112,8 @@ var releases = map[string][]scenario{
 		[]scenario{
 			{name: "loose_keys", members: grouped(`{"topic":"@","table":true}`, "x"),
 				input: input{x: numbers.x, keys: map[int]string{1: `{"id":` + third + `}`, 3: `{"id":` + nextThird + `}`}}},
+			{name: "encoded_keys", input: avroKeys, stops: true, members: `"join":{"type":"left","left":` + table +
+				`,"right":` + table + `,"on":[["x","key()"]]},"select":{"id":"left.id","v":"right.v"}`},
 			{name: "binary_keys", members: `"source":{"topic":"@","table":true},"select":{"k":"key()","v":"v"}`,
 				input: input{x: numbers.x, keys: map[int]string{1: "\xfd", 2: "\xfe", 3: "\xff"}}},
 		}),
@@ -128,6 +130,11 @@ var (
 	dateLists  = input{
 		x:      []string{"[19787]", "[-1]"},
 		encode: change(`"type":"array","items":{"type":"int32","name":"io.debezium.time.Date"}`),
+	}
+	// The schema of avroKeys is the second of its node.
+	avroKeys = input{
+		x: []string{"1", "2"}, keys: map[int]string{1: "\x00\x00\x00\x00\x02\x02", 2: "\x00\x00\x00\x00\x02\x04"},
+		setup: [][2]string{{"/subjects/@-key/versions", `{"schema":"\"long\""}`}},
 	}
 	byteLists = input{x: []string{"abc", "de"}, encode: avro, setup: [][2]string{{"/subjects/@-value/versions",
 		fmt.Sprintf(`{"schema":%q}`, `{"type":"record","name":"r","fields":[{"name":"id","type":"long"},`+
