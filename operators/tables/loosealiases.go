@@ -16,7 +16,8 @@ func (t *Table) convertAlias(r *record) {
 		return
 	}
 	for _, old := range t.withAlias(loose) {
-		if v := old; old.place.t < t.looseBefore {
+		if old.place.t < t.looseBefore {
+			v := old
 			v.alias = r.nameOf()
 			t.set(old.key, &old, &v)
 		}

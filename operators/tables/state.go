@@ -90,7 +90,8 @@ func (t *Table) Open() error {
 
 // readSummary applies an entry of the summary other than the counts. The value is empty if the entry has been deleted.
 func (t *Table) readSummary(key string, value []byte) {
-	switch r := (entry.Reader{Src: value}); key {
+	r := entry.Reader{Src: value}
+	switch key {
 	case truncationsKey:
 		for t.truncations = nil; len(r.Src) > 0 && !r.Bad; {
 			t.truncations = append(t.truncations, readTruncation(&r))

@@ -145,7 +145,8 @@ func (s *Seeder) AddLogged(e dataflow.StateEntry) error {
 		return nil
 	}
 	v := version{place: readPlace(&r), cells: r.Sized()}
-	if v.readSections(&r); r.Bad {
+	v.readSections(&r)
+	if r.Bad {
 		return entry.ErrDamaged
 	}
 	return s.addRow(name, v)

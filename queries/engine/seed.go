@@ -23,8 +23,8 @@ import (
 //
 //  1. While Checkpoint.Seeding is set, the job reads no record, and its tables emit nothing. It commits only so that
 //     rows can be evicted.
-//  2. Each claim of such a checkpoint takes the offsets of the predecessor anew, and the job first deletes the rows that
-//     it finds. So the rows and the offsets stem from one checkpoint, whatever has happened before a crash.
+//  2. Each claim of such a checkpoint takes the offsets of the predecessor anew, and the job first deletes the rows
+//     that it finds. So the rows and the offsets stem from one checkpoint, whatever has happened before a crash.
 
 // seedBytes is how much of the predecessor's state the job reads between two safepoints.
 const seedBytes = 64 << 10
@@ -51,7 +51,8 @@ func (h *handover) inheritOffsets(next *checkpoint.Checkpoint) (err error) {
 			next.Rows.Used += int64(max(0, was.Offset-was.From))
 		}
 	}
-	if r := old.Rows; len(h.from.Seeds) == len(next.Sources) && len(old.Sources) == len(next.Sources) {
+	r := old.Rows // the counters do not tell sources apart
+	if len(h.from.Seeds) == len(next.Sources) && len(old.Sources) == len(next.Sources) {
 		next.Rows = checkpoint.RowCounts{Used: r.Used, Filtered: r.Filtered, Late: r.Late, DeadLettered: r.DeadLettered}
 	}
 	next.Rows.In = next.Rows.Used + next.Rows.Filtered + next.Rows.Late + next.Rows.DeadLettered

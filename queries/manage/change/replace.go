@@ -191,15 +191,7 @@ func (s *Service) planHandover(
 		losses = append(losses, sweep.Repetition("a query that it depends on is being rebuilt, and a sink would get all "+
 			"rows a second time unless that has finished first"))
 	}
-	_, isCertain := counterparts(q, built)
-	waits, _ := old.Waits()
-	switch {
-	case h.Halt && saved.IsWithinOutput():
-		losses = append(losses, sweep.Repetition(catalogue.StoppedInOutput))
-	case h.Halt && !isCertain && !saved.ReadsEvenly() && (old.PairsOnArrival || !waits && !old.Changes):
-		losses = append(losses, sweep.Repetition("it has stopped at different offsets in two sources with the same topic, "+
-			"and may repeat or miss rows unless it is resumed first"))
-	}
+	losses = append(losses, lossesOfHalt(q, built, old, &saved)...)
 	if old.PairsOnArrival != next.PairsOnArrival && h.SameTime && !next.Changes && saved.Rows.In > 0 {
 		losses = append(losses, sweep.Loss{Repeats: old.PairsOnArrival, Text: "only one of the two specs has a join that " +
 			"emits pairs without waiting for the watermark, so the newest pairs would be missing or repeated"})
@@ -213,6 +205,21 @@ func (s *Service) planHandover(
 	return h, losses, append(gaps, periods...), nil
 }
 
+// lossesOfHalt says what built repeats or misses if q, whose plan is old, never continues from the checkpoint saved.
+func lossesOfHalt(q, built *catalogue.Query, old *plan.Plan, saved *checkpoint.Checkpoint) (losses sweep.LossList) {
+	_, isCertain := counterparts(q, built)
+	waits, _ := old.Waits()
+	switch {
+	case !built.Handover.Halt:
+	case saved.IsWithinOutput():
+		losses = append(losses, sweep.Repetition(catalogue.StoppedInOutput))
+	case !isCertain && !saved.ReadsEvenly() && (old.PairsOnArrival || !waits && !old.Changes):
+		losses = append(losses, sweep.Repetition("it has stopped at different offsets in two sources with the same topic, "+
+			"and may repeat or miss rows unless it is resumed first"))
+	}
+	return losses
+}
+
 // planSeeds completes the handover of built with the tables that start from the stored rows of q. It returns the losses
 // of sweep.Losses.OfHandover that remain.
 func (s *Service) planSeeds(
@@ -220,7 +227,8 @@ func (s *Service) planSeeds(
 ) (sweep.LossList, error) {
 	has, err := s.compiler.clusterHas(ctx, feature.Seeds)
 	var obstacles map[int]error
-	if h := built.Handover; has {
+	if has {
+		h := built.Handover
 		h.Seeds, obstacles = s.losses.Seeds(ctx, q, built, old, next)
 		h.SeedsReaders = h.Readers
 	}

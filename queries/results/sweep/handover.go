@@ -18,8 +18,8 @@ import (
 // not cover the queries that read q, so their topics are not named.
 //
 // Once next has begun at the first record that q has read of a topic, later deletions there do not count: its job
-// either reads each record, or fails. A seeded table needs only the records after the saved state of q. obstacles is the
-// result of Seeds, and may be nil.
+// either reads each record, or fails. A seeded table needs only the records after the saved state of q. obstacles is
+// the result of Seeds, and may be nil.
 func (l Losses) OfHandover(
 	ctx context.Context, q, next *catalogue.Query, p *plan.Plan, obstacles map[int]error,
 ) (losses LossList) {

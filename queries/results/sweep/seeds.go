@@ -121,7 +121,8 @@ func (l Losses) SeedsOfReader(ctx context.Context, r *catalogue.Query, p *plan.P
 func (l Losses) ofReader(
 	ctx context.Context, r *catalogue.Query, h *catalogue.Handover, rerun []string,
 ) (records Loss, repeats string) {
-	if records, repeats = l.of(r, r, "", rerun); !h.Includes(r.Name) {
+	records, repeats = l.of(r, r, "", rerun)
+	if !h.Includes(r.Name) {
 		return records, repeats
 	}
 	if records.Text != "" && h.SeedsReaders {

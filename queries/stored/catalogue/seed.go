@@ -21,7 +21,8 @@ func (q *Query) StoredTable(p *plan.Plan, from int) (plan.Seed, error) {
 	if at < 0 {
 		return plan.Seed{}, errors.New("cannot be found in its state")
 	}
-	s := plan.Seed{From: from, Number: nodes[at].Number, Columns: nodes[at].Columns, LooseNames: q.NeedsUpgrade()}
+	s := plan.Seed{From: from, Number: nodes[at].Number, Columns: nodes[at].Columns}
+	s.LooseNames = q.NeedsUpgrade() || q.Inherited != ""
 	if q.StatefulNodes == nil {
 		if len(q.StateNumbers) == len(nodes) {
 			s.Number = q.StateNumbers[at]
