@@ -1,0 +1,268 @@
+package queries
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/connectors"
+	"leat/internal/fault"
+	"leat/internal/feature"
+	"leat/internal/loss"
+	"leat/log/bus"
+	"leat/queries/manage"
+	"leat/queries/manage/change"
+	"leat/queries/querytest"
+	"leat/queries/querytest/fakebus"
+	"leat/queries/stored/catalogue"
+)
+
+// In these tests, an old rule is played by another expression: a query computes its state with "v * 2", and is then
+// stored as a query of release 0.6 with "v * 3".
+const (
+	oldRule     = "v * 2"
+	presentRule = "v * 3"
+
+	overStream = `"source":{"topic":"in"},"group_by":["k"],"aggregate":{"n":"sum(v * 3)"}` + keepsGroups
+	overTable  = `"source":{"topic":"in","table":{"key":"id"}},"group_by":["k"],"aggregate":{"n":"sum(v * 3)"}`
+	overWindow = `"source":{"topic":"in","event_time":"t"},"group_by":["k"],"window":{"tumbling":10},` +
+		`"aggregate":{"n":"sum(v * 3)"},"select":{"k":"k","n":"n"}`
+)
+
+// upgradeRig has the stored data of a stopped node with old queries.
+type upgradeRig struct {
+	t      *testing.T
+	bus    *fakebus.Bus
+	sinks  *fakebus.Sinks
+	starts int
+}
+
+// withOldQueries runs each spec with the old rule over two records, calls meanwhile, and stops the node. If isTrimmed,
+// the records are deleted afterwards.
+func withOldQueries(t *testing.T, isTrimmed bool, meanwhile func(*managed), specs ...string) *upgradeRig {
+	b := querytest.Bus(t, []string{`{"id":1,"t":1,"k":"a","v":1}`, `{"id":2,"t":2,"k":"b","v":10}`})
+	r := &upgradeRig{t: t, bus: b, sinks: b.Sinks()}
+	m := r.start()
+	for _, text := range specs {
+		m.create(strings.ReplaceAll(text, presentRule, oldRule))
+	}
+	settle()
+	if meanwhile != nil {
+		meanwhile(m)
+	}
+	m.stop()
+	r.alter(func(e *catalogue.Entry) {
+		e.Spec, e.Text = []byte(strings.ReplaceAll(string(e.Spec), oldRule, presentRule)), ""
+		e.Stamp = catalogue.Stamp{Sessions: 1, Release: "0.4", ExactKeys: true}
+	})
+	if isTrimmed {
+		if err := b.Trim("in", 0, 2); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return r
+}
+
+// alter changes the entries of all queries.
+func (r *upgradeRig) alter(change func(*catalogue.Entry)) {
+	queries := catalogueOf(&manage.ManagerConfig{Topics: r.bus, Docs: r.bus, SinkKinds: connectors.SinkKinds()})
+	list, _ := queries.All()
+	for _, q := range list {
+		e := q.Entry
+		change(&e)
+		put := func(t *bus.Txn, _ *catalogue.IDs) (bool, error) { return false, catalogue.Put(t, e) }
+		if err := queries.Change(r.t.Context(), put); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+}
+
+func (r *upgradeRig) start(options ...func(*manage.ManagerConfig)) *managed {
+	r.starts++
+	options = append(options, func(c *manage.ManagerConfig) { c.Sinks = r.sinks })
+	return startManager(r.t, r.bus, fmt.Sprint("node", r.starts), options...)
+}
+
+// crashAt starts a node whose transactions fail from the given one on, and stops it. It reports whether any has failed.
+func (r *upgradeRig) crashAt(first int) bool {
+	var crashed atomic.Bool
+	r.bus.Interfere(func(call int, _ bus.Txn) fakebus.Outcome {
+		if call < first {
+			return fakebus.Pass
+		}
+		crashed.Store(true)
+		return fakebus.Refused
+	})
+	m := r.start()
+	time.Sleep(1500 * time.Millisecond)
+	m.stop()
+	r.bus.Interfere(nil)
+	return crashed.Load()
+}
+
+// misfit gives the stored groups another key than the plan has.
+func misfit(e *catalogue.Entry) { e.StatefulNodes[0].Columns = []string{"other", "n"} }
+
+// TestUpgradeSteps: each step gives its rows, wherever a crash interrupts it. The results and the sink keep the rows
+// from before the upgrade, and get each later one once.
+func TestUpgradeSteps(t *testing.T) {
+	t.Parallel()
+	const a2, b20 = `{"k":"a","n":2}`, `{"k":"b","n":20}`
+	for name, c := range map[string]struct {
+		members   string
+		isTrimmed bool
+		misfits   bool
+		results   []string
+		warning   string
+	}{
+		"continue": {members: overWindow, results: []string{`{"k":"a","n":302}`, b20}},
+		"log": {
+			members: overStream, results: []string{a2, b20, `{"k":"a","n":3}`, `{"k":"b","n":30}`, `{"k":"a","n":303}`},
+		},
+		"log, without a fit": {
+			members: overStream, misfits: true,
+			results: []string{a2, b20, `{"k":"a","n":3}`, `{"k":"b","n":30}`, `{"k":"a","n":303}`},
+		},
+		"stored rows": {
+			members: overTable, isTrimmed: true,
+			results: []string{a2, b20, `{"k":"a","n":3}`, `{"k":"b","n":30}`, `{"k":"a","n":300}`},
+		},
+		"inherit": {
+			members: overStream, isTrimmed: true, results: []string{a2, b20, `{"k":"a","n":302}`},
+			warning: `remain as an earlier release computed them, because the query cannot be computed again (the first`,
+		},
+		"stop": {members: overStream, isTrimmed: true, misfits: true, results: []string{a2, b20}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for first, crashed := 1, true; crashed && !t.Failed(); first++ {
+				synctest.Test(t, func(t *testing.T) {
+					r := withOldQueries(t, c.isTrimmed, nil, named("q", c.members+toOut))
+					if c.misfits {
+						r.alter(misfit)
+					}
+					crashed = r.crashAt(first)
+					m := r.start()
+					defer m.stop()
+					settle()
+					querytest.Append(t, r.bus, 0, `{"id":1,"t":3,"k":"a","v":100}`)
+					if c.members == overWindow {
+						querytest.Append(t, r.bus, 0, `{"t":1000,"k":"c","v":0}`)
+					}
+					settle()
+					querytest.WantRows(t, fmt.Sprint("results, crash at ", first), m.allResults(), c.results...)
+					if rows := valuesIn(t, r.bus, "out"); len(rows) != len(c.results) {
+						t.Errorf("crash at %d: the sink has %s", first, rows)
+					}
+					s := m.status("q")
+					if stops := name == "stop"; stops != strings.Contains(s.Error, "cannot continue after the upgrade") ||
+						s.Rebuild != nil || m.hasWarning("q", "earlier release") != (c.warning != "") ||
+						c.warning != "" && !m.hasWarning("q", c.warning) {
+						t.Errorf("crash at %d: the status is %+v", first, s)
+					}
+				})
+			}
+		})
+	}
+}
+
+// TestStoppedQueryIsReplacedWithConsent: the view of a stopped query remains until its user accepts the loss.
+func TestStoppedQueryIsReplacedWithConsent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		text := named("q", overStream)
+		r := withOldQueries(t, true, nil, text)
+		r.alter(misfit)
+		m := r.start()
+		defer m.stop()
+		querytest.Append(t, r.bus, 0, `{"k":"a","v":100}`)
+		settle()
+		m.must(m.Changes.Resume)
+		if _, err := m.startReplacing(text); err != nil {
+			t.Fatal(err)
+		}
+		m.wantTable("q", `{"k":"a","n":2}`, `{"k":"b","n":20}`)
+		if s := m.status("q"); s.State != "failed" || !strings.Contains(s.Error, "allow_loss") {
+			t.Errorf("the status is %+v", s)
+		}
+		m.replace(loss.WithConsent(t.Context(), true), text)
+		m.wantTable("q", `{"k":"a","n":300}`)
+	})
+}
+
+// TestUpgradeOfReaders: the readers of an old query continue, and their sinks get no row twice.
+func TestUpgradeOfReaders(t *testing.T) {
+	t.Parallel()
+	for _, isTrimmed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := withOldQueries(t, isTrimmed, nil, named("w", overTable),
+				named("q", `"source":{"query":"w"},"aggregate":{"total":"sum(n)"}`+toOut),
+				named("last", `"source":{"query":"q"},"aggregate":{"most":"max(total)"}`))
+			m := r.start()
+			defer m.stop()
+			settle()
+			querytest.Append(t, r.bus, 0, `{"id":2,"k":"b","v":100}`)
+			m.wantTable("last", `{"most":303}`)
+			m.wantRowsOnce(`{"total":22}`, `{"total":33}`, `{"total":303}`)
+		})
+	}
+}
+
+// TestPausedQueryIsUpgraded: it stays paused, and reads no further record.
+func TestPausedQueryIsUpgraded(t *testing.T) {
+	t.Parallel()
+	for _, isTrimmed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := withOldQueries(t, isTrimmed, func(m *managed) { m.must(m.Changes.Pause) }, named("q", overTable))
+			querytest.Append(t, r.bus, 0, `{"id":1,"k":"a","v":100}`)
+			m := r.start()
+			defer m.stop()
+			m.wantTable("q", `{"k":"a","n":3}`, `{"k":"b","n":30}`)
+			if s := m.status("q"); s.State != "paused" {
+				t.Errorf("the status is %+v", s)
+			}
+			m.must(m.Changes.Resume)
+			m.wantTable("q", `{"k":"a","n":300}`, `{"k":"b","n":30}`)
+		})
+	}
+}
+
+// TestUpgradeWaitsForTheCluster: an old query does not run beside nodes of the last release, and an edit waits for it.
+func TestUpgradeWaitsForTheCluster(t *testing.T) {
+	t.Parallel()
+	for _, how := range []change.Method{change.Cheapest, change.ByEdit, change.ByReplace} {
+		synctest.Test(t, func(t *testing.T) {
+			r := withOldQueries(t, false, nil, named("q", overStream))
+			var isRaised atomic.Bool
+			m := r.start(func(c *manage.ManagerConfig) {
+				c.Require = func(_ context.Context, f feature.Feature) error {
+					if isRaised.Load() {
+						return nil
+					}
+					return feature.Oldest.Require(f)
+				}
+			})
+			defer m.stop()
+			querytest.Append(t, r.bus, 0, `{"k":"a","v":100}`)
+			m.wantTable("q", `{"k":"a","n":2}`, `{"k":"b","n":20}`)
+			if !m.hasWarning("q", "until it has been brought up to date") {
+				t.Errorf("the status is %+v", m.status("q"))
+			}
+			edited := []byte(named("q", overStream+`,"having":"n > 100"`))
+			brief, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			if _, err := m.Changes.Change(brief, how, edited); !fault.Retryable(err) {
+				t.Errorf("an edit during the upgrade got %v", err)
+			}
+			time.AfterFunc(time.Second, func() { isRaised.Store(true) })
+			if _, err := m.Changes.Change(t.Context(), how, edited); err != nil {
+				t.Fatal(err)
+			}
+			m.wantTable("q", `{"k":"a","n":303}`)
+		})
+	}
+}
