@@ -22,7 +22,8 @@ type progress struct {
 	End   log.Offset `json:"end"`
 	Files int        `json:"files,omitempty"`
 	// Base is added to the offsets in names and rows. It counts the results of earlier versions, and for rows that change
-	// all offsets that earlier runs and the sweep have taken. It only grows, and only between batches.
+	// all offsets that earlier runs and the sweep have taken. The omitted rows of a backfill with which a batch
+	// begins take none. It changes only between batches, and Base+End never decreases.
 	Base   log.Offset  `json:"base,omitempty"`
 	Sweep  *filesSweep `json:"sweep,omitempty"`
 	Sealed bool        `json:"sealed,omitempty"` // the query has been restarted
@@ -219,6 +220,9 @@ func (t *writer) watchSweep(ctx context.Context) <-chan time.Time {
 func (t *writer) begin(ctx context.Context, end log.Offset) error {
 	if err := t.declare(ctx); err != nil {
 		return err
+	}
+	for at := t.saved.From; t.Sink.Changes && at < min(end, t.BackfillEnd) && t.IsOmitted(at); at++ {
+		t.saved.Base--
 	}
 	// Short rows and rare folders need more memory than their text. A node that is short of it writes smaller files.
 	b, err := t.load(end, max(min(2*t.maxBytes, int(t.Memory.Limit()/2)), minBatchMemory))
