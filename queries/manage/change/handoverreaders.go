@@ -314,6 +314,7 @@ func (rb *rebuilder) handoverOfReader(ctx context.Context, q *catalogue.Query) (
 	}
 	waits, _ := p.Waits()
 	h := &catalogue.Handover{SameTime: waits, Readers: true, Except: w.Handover.Except, Halt: true}
+	h.Upgrades = w.IsUpgrade()
 	if h.SeedsReaders = w.Handover.SeedsReaders; h.SeedsReaders {
 		h.Seeds = rb.losses.SeedsOfReader(ctx, q, p)
 	}

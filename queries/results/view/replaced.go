@@ -9,16 +9,19 @@ import (
 	"leat/queries/results"
 	"leat/queries/stored/authz"
 	"leat/queries/stored/catalogue"
-	"leat/queries/stored/checkpoint"
 )
 
 // A subscription outlives a replacement if the difference between the two versions is that between their views. It is
 // not if some rows are final or have windows, and it would not help a subscriber whose keys have another meaning.
+// After an upgrade, both versions have the same spec, so the results lead from one view to the other in any case.
 
 // continuesView reports whether that is so for a version next that follows old.
 func continuesView(old, next *catalogue.Query) bool {
 	isTable := func(v *catalogue.Query) bool {
 		return v.Parsed != nil && v.Parsed.Rows.Changes != relation.AppendOnly && !v.Parsed.Rows.Windowed
+	}
+	if next.IsUpgrade() {
+		return !next.HasDifference() || !next.Handover.Difference.Rekeyed
 	}
 	return next.HasDifference() && !next.Handover.Difference.Rekeyed && isTable(old) && isTable(next) &&
 		readsNothingNew(old, next)
@@ -30,6 +33,20 @@ func readsNothingNew(old, next *catalogue.Query) bool {
 	covered := authz.TouchedByVersion(old).Topics
 	isNew := func(topic string) bool { return !slices.Contains(covered, topic) }
 	return len(next.Reads) == 0 && !slices.ContainsFunc(authz.TouchedByVersion(next).Topics, isNew)
+}
+
+// resumableVersion returns the version of q with an ID, or nil unless that is q or only upgrades have followed it.
+// Other versions may have rows that the subscriber's token does not cover.
+func resumableVersion(q *catalogue.Query, id string) *catalogue.Query {
+	for _, v := range slices.Backward(q.WithEarlier()) {
+		if v.ID == id {
+			return v
+		}
+		if !v.IsUpgrade() {
+			break
+		}
+	}
+	return nil
 }
 
 // passReplacement passes on the last changes of the subscription's version and the difference of the next one, and
@@ -45,12 +62,12 @@ func (s *Subscription) passReplacement(ctx context.Context, q *catalogue.Query, 
 	if err != nil || !d.Done {
 		return err
 	}
-	last, _, err := checkpoint.Load(docs, old.Shard, old.ID)
+	last, err := old.Bounds(docs)
 	if err != nil {
 		return err
 	}
-	own, _, err := checkpoint.Load(docs, next.Shard, next.ID)
-	if err != nil {
+	own, err := next.Bounds(docs)
+	if s.awaitsDifference = next.AwaitsTakeover(&own); err != nil || s.awaitsDifference {
 		return err
 	}
 	if last.Ends == nil || own.TookOver == nil {

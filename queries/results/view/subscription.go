@@ -123,10 +123,11 @@ func (v *Views) FollowView(ctx context.Context, name string, order Order, offset
 
 // checkResumed returns an error unless the results have everything after the mark.
 func (s *Subscription) checkResumed(ctx context.Context) error {
-	q, l := s.query, s.views.logsOf(s.query)
-	if q.ID != s.at.id {
-		return errGone(q.Name, becauseReplaced)
+	q := resumableVersion(s.query, s.at.id)
+	if q == nil {
+		return errGone(s.query.Name, becauseReplaced)
 	}
+	l := s.views.logsOf(q)
 	if err := cmp.Or(l.topics.Barrier(ctx, q.Shard), l.load()); err != nil && !hasNoLog(err) {
 		return err
 	}

@@ -28,6 +28,9 @@ type Handover struct {
 	Except  []string `json:"except,omitempty"`
 	// SeedsReaders means that the handovers of those queries may have Seeds.
 	SeedsReaders bool `json:"seeds_readers,omitempty"`
+	// Upgrades means that the version has the spec of its predecessor, and so have the queries that it reads. Only an
+	// upgrade of the program has caused it.
+	Upgrades bool `json:"upgrades,omitempty"`
 	// Halt means that the predecessor has to read no more records.
 	Halt bool `json:"halt,omitempty"`
 	// HaltReaders means that the readers which get handovers have to halt too. It implies Halt.

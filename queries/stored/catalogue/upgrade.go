@@ -16,6 +16,9 @@ type Stop struct {
 // AwaitsUpgrade reports whether q is about to be brought up to date, or is being replaced for that purpose.
 func (q *Query) AwaitsUpgrade() bool { return q.NeedsUpgrade() && q.StopError() == nil }
 
+// IsUpgrade reports whether the version has a handover with Upgrades.
+func (v *Version) IsUpgrade() bool { return v.Handover != nil && v.Handover.Upgrades }
+
 // StopError returns the Conflict "state_incompatible" for q.Stop, or nil if there is none or it no longer applies.
 func (q *Query) StopError() error {
 	if q.Stop == nil || q.Stop.Resumes != q.Resumes {
