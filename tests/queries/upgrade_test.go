@@ -3,6 +3,8 @@ package queries
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,6 +20,7 @@ import (
 	"leat/queries/manage/change"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/view"
 	"leat/queries/stored/catalogue"
 )
 
@@ -55,7 +58,7 @@ func withOldQueries(t *testing.T, isTrimmed bool, meanwhile func(*managed), spec
 		meanwhile(m)
 	}
 	m.stop()
-	r.alter(func(e *catalogue.Entry) {
+	r.alter(func(e *catalogue.Entry, _ *catalogue.IDs) {
 		e.Spec, e.Text = []byte(strings.ReplaceAll(string(e.Spec), oldRule, presentRule)), ""
 		e.Stamp = catalogue.Stamp{Sessions: 1, Release: "0.4", ExactKeys: true}
 	})
@@ -68,13 +71,15 @@ func withOldQueries(t *testing.T, isTrimmed bool, meanwhile func(*managed), spec
 }
 
 // alter changes the entries of all queries.
-func (r *upgradeRig) alter(change func(*catalogue.Entry)) {
+func (r *upgradeRig) alter(change func(*catalogue.Entry, *catalogue.IDs)) {
 	queries := catalogueOf(&manage.ManagerConfig{Topics: r.bus, Docs: r.bus, SinkKinds: connectors.SinkKinds()})
 	list, _ := queries.All()
 	for _, q := range list {
-		e := q.Entry
-		change(&e)
-		put := func(t *bus.Txn, _ *catalogue.IDs) (bool, error) { return false, catalogue.Put(t, e) }
+		put := func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+			e := q.Entry
+			change(&e, ids)
+			return false, catalogue.Put(t, e)
+		}
 		if err := queries.Change(r.t.Context(), put); err != nil {
 			r.t.Fatal(err)
 		}
@@ -105,7 +110,9 @@ func (r *upgradeRig) crashAt(first int) bool {
 }
 
 // misfit gives the stored groups another key than the plan has.
-func misfit(e *catalogue.Entry) { e.StatefulNodes[0].Columns = []string{"other", "n"} }
+func misfit(e *catalogue.Entry, _ *catalogue.IDs) {
+	e.StatefulNodes[0].Columns = []string{"other", "n"}
+}
 
 // TestUpgradeSteps: each step gives its rows, wherever a crash interrupts it. The results and the sink keep the rows
 // from before the upgrade, and get each later one once.
@@ -265,4 +272,59 @@ func TestUpgradeWaitsForTheCluster(t *testing.T) {
 			m.wantTable("q", `{"k":"a","n":303}`)
 		})
 	}
+}
+
+// TestSubscriberResumesAfterAnUpgrade: an offset of the old version leads to the rows of the new one, also for a
+// reader, which is replaced twice.
+func TestSubscriberResumesAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		offsets, rows := map[string]string{}, map[string]map[string]string{"w": {}, "q": {}}
+		follow := func(m *managed) {
+			for name, own := range rows {
+				s, err := m.Views.FollowView(t.Context(), name, view.Order{}, offsets[name])
+				if err == nil {
+					err = s.Next(t.Context(), func(c view.Change) error {
+						own[string(c.Key)] = string(c.Row)
+						return nil
+					})
+				}
+				if err != nil {
+					t.Fatal(name, err)
+				}
+				offsets[name] = s.Offset()
+			}
+		}
+		r := withOldQueries(t, true, follow, named("w", overTable),
+			named("q", `"source":{"query":"w"},"aggregate":{"total":"sum(n)"}`))
+		m := r.start()
+		defer m.stop()
+		settle()
+		querytest.Append(t, r.bus, 0, `{"id":1,"k":"a","v":100}`)
+		settle()
+		follow(m)
+		for name, own := range rows {
+			querytest.WantRows(t, name, slices.Sorted(maps.Values(own)), m.tableOf(name)...)
+		}
+		m.wantTable("q", `{"total":330}`)
+	})
+}
+
+// TestUpgradeBesideARebuildOfAReader: the rebuild does not wait for the old query, which waits for it.
+func TestUpgradeBesideARebuildOfAReader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := withOldQueries(t, false, nil, named("w", overTable),
+			named("q", `"source":{"query":"w"},"aggregate":{"total":"sum(n)"}`))
+		r.alter(func(e *catalogue.Entry, ids *catalogue.IDs) {
+			if e.Name == "q" {
+				e.Rebuild = new(e.Version)
+				e.Rebuild.ID = ids.Next()
+			}
+		})
+		m := r.start()
+		defer m.stop()
+		settle()
+		m.wantTable("q", `{"total":33}`)
+	})
 }

@@ -85,7 +85,7 @@ func New(c Config) *Service {
 	s.rebuilder = &rebuilder{
 		node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, compiler: s.compiler, statuses: c.Statuses,
 		runner: c.Runner, readerGuard: s.readerGuard, losses: s.losses, lossChecks: map[string]*lossCheck{},
-		storage: c.Storage, upgrade: s.upgrade,
+		storage: c.Storage, upgrader: &upgrader{Service: s, lasting: map[string]bool{}},
 	}
 	return s
 }

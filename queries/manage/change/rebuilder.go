@@ -37,8 +37,7 @@ type rebuilder struct {
 	runsNoJobs  bool // see Service
 	losses      sweep.Losses
 	lossChecks  map[string]*lossCheck // by the ID of the new version
-	// upgrade is Service.upgrade.
-	upgrade func(context.Context, *catalogue.Query) (pending bool, err error)
+	upgrader    *upgrader
 }
 
 // rebuildPollInterval is the interval between two checks whether a rebuild has caught up.
@@ -111,7 +110,7 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 	if started, err := rb.followWriters(ctx, q); started || err != nil {
 		return false, err
 	}
-	if pending, err := rb.upgrade(ctx, q); pending || err != nil {
+	if pending, err := rb.upgrader.advance(ctx, q); pending || err != nil {
 		return false, err
 	}
 	if changed, err := rb.followTables(ctx, q); changed || err != nil {
@@ -249,7 +248,13 @@ func (rb *rebuilder) startRebuild(ctx context.Context, q *catalogue.Query) error
 		if next.Handover, err = rb.handoverOfReader(ctx, now); err != nil {
 			return true, err
 		}
-		if err := rb.compiler.refreshDependencies(ctx, v, next); err != nil {
+		if next.IsUpgrade() {
+			_, err = rb.compiler.replan(ctx, v, next)
+		}
+		if !next.IsUpgrade() || isRefusal(err) {
+			err = rb.compiler.refreshDependencies(ctx, v, next)
+		}
+		if err != nil {
 			return true, err
 		}
 		e := now.Entry

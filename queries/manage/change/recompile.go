@@ -129,10 +129,11 @@ func (c *compiler) recompileWith(
 	return p, nil, nil
 }
 
-// replan is like refreshDependencies, but keeps the formats and the declarations of q. It returns the plan, or an error
-// if the spec does not compile.
+// replan is like refreshDependencies, but keeps the formats, time zones and declarations of q. It returns the plan, or
+// an error if the spec does not compile.
 func (c *compiler) replan(ctx context.Context, q *catalogue.Query, newVersion *catalogue.Version) (*plan.Plan, error) {
 	names := c.names(ctx, q.Formats, q.SchemasOf).WithLaterPins(q.LaterFormats)
+	names.Zones = q.Zones
 	p, compileErr, err := c.recompileWith(ctx, names, q, q.SQL, newVersion)
 	newVersion.Formats, newVersion.LaterFormats = q.Formats, q.LaterFormats
 	return p, cmp.Or(err, compileErr)

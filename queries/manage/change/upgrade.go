@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -31,50 +32,62 @@ import (
 //
 // Readers go first, because a handover needs their jobs. They are handed over again after the query that they read.
 
-// upgrade takes the next step for q. It reports whether q has been changed or has to wait for one.
-func (s *Service) upgrade(ctx context.Context, q *catalogue.Query) (pending bool, err error) {
+// upgrader takes these steps. Only the goroutine of the rebuilder uses it.
+type upgrader struct {
+	*Service
+	// lasting has the versions that cannot take the step "continue", by ID. They wait without being planned again.
+	lasting map[string]bool
+}
+
+// advance takes the next step for q. It reports whether q has been changed or has to wait for a step.
+func (up *upgrader) advance(ctx context.Context, q *catalogue.Query) (pending bool, err error) {
 	if !q.AwaitsUpgrade() && !newest(q).AwaitsUpgrade() {
 		return false, nil
 	}
-	if has, err := s.compiler.clusterHas(ctx, feature.Revisions); !has {
+	if has, err := up.compiler.clusterHas(ctx, feature.Revisions); !has {
 		return true, err
 	}
-	if err := s.topics.Barrier(ctx, q.Shard); err != nil {
+	u := &upgrade{upgrader: up, ctx: authz.Unrestricted(ctx), q: q}
+	if q.Rebuild != nil && !q.Rebuild.NeedsUpgrade() && !up.statuses.HasFailed(q.Rebuild) &&
+		(q.Rebuild.Handover != nil || up.lasting[q.ID]) {
+		return false, nil // the new version is going to follow the stored one
+	}
+	if wait, err := u.awaitsOthers(); wait && up.lasting[q.ID] || err != nil {
 		return true, err
 	}
-	u := &upgrade{Service: s, ctx: authz.Unrestricted(ctx), q: q}
-	if q.Rebuild != nil && !q.Rebuild.NeedsUpgrade() && u.awaitsRebuild() && (q.Rebuild.Handover != nil || !u.expires()) {
-		return false, nil
+	if err := up.topics.Barrier(ctx, q.Shard); err != nil {
+		return true, err
 	}
-	err = s.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		if now, err := s.catalogue.Find(q.Name); err != nil || now.Revision != q.Revision {
+	step := ""
+	err = up.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
+		step = ""
+		if now, err := up.catalogue.Find(q.Name); err != nil || now.Revision != q.Revision {
 			return true, nil // the rebuilder notices the change, and examines the query again
 		}
 		u.txn, u.ids, u.entry = t, ids, q.Entry
-		if u.step, err = u.takeStep(); u.step == "" || err != nil {
+		if step, err = u.takeStep(); step == "" || err != nil {
 			return true, err
 		}
 		return false, catalogue.Put(t, u.entry)
 	})
-	if u.step != "" && err == nil {
-		s.rebuilder.node.Logger.Info("queries: a query of an earlier release is "+u.step, "query", q.Name)
+	if step != "" && err == nil {
+		up.rebuilder.node.Logger.Info("queries: a query of an earlier release is "+step, "query", q.Name)
 	}
 	return true, err
 }
 
 // upgrade is one attempt to take a step for q.
 type upgrade struct {
-	*Service
+	*upgrader
 	ctx context.Context
 	q   *catalogue.Query
 
 	txn   *bus.Txn
 	ids   *catalogue.IDs
 	entry catalogue.Entry // the result
-	step  string          // completes "the query is"; "" if nothing is stored
 }
 
-// takeStep changes u.entry, and returns the value of u.step.
+// takeStep changes u.entry. step completes "the query is", and is "" if the query has to wait.
 func (u *upgrade) takeStep() (step string, _ error) {
 	q := u.q
 	if q.Rebuild != nil && q.Rebuild.NeedsUpgrade() {
@@ -84,43 +97,55 @@ func (u *upgrade) takeStep() (step string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	switch {
-	case saved.Completed:
+	if saved.Completed {
 		u.entry.Stamp = catalogue.NewStamp(q.Semantics())
 		return "complete", nil
-	case version == 0:
-		return "planned again", u.compiler.refreshDependencies(u.ctx, q, &u.entry.Version)
 	}
-	p, misfit, err := u.fit()
+	replanned := q.Version
+	renewed, err := u.compiler.replan(u.ctx, q, &replanned)
+	if fault.Retryable(err) {
+		return "", err
+	}
+	if renewed != nil && (version == 0 || renewed.IsStateless() && len(q.StatefulNodes) == 0) {
+		u.entry.Version = replanned
+		return "continued", nil
+	}
+	p, misfit, err := u.fit(renewed)
 	if err != nil {
 		return "", err
 	}
 	if misfit == "" && p.StateExpires() {
 		return "continued", u.keepState(p, "")
 	}
-	if wait, err := u.awaitsOthers(); wait || err != nil {
+	u.lasting[q.ID] = true
+	if wait, err := u.awaitsOthers(); wait || err != nil || q.Rebuild != nil && !u.statuses.HasFailed(q.Rebuild) {
 		return "", err
 	}
+	return u.replaceInheritOrStop(p, misfit)
+}
+
+// replaceInheritOrStop is the rest of takeStep. p and misfit are the results of fit.
+func (u *upgrade) replaceInheritOrStop(p *plan.Plan, misfit string) (step string, _ error) {
+	q := u.q
 	next, losses, minor, err := u.replacement()
-	switch {
-	case err != nil:
+	if err != nil {
 		return "", err
-	case losses == "" && (minor == "" || misfit != ""):
+	}
+	if losses == "" && (minor == "" || misfit != "") {
 		u.entry.Rebuild = next
 		return "replaced", nil
 	}
-	if q.Rebuild != nil && q.Rebuild.Handover != nil && hasSpecOf(q.Rebuild, q) {
+	if q.Rebuild != nil && q.Rebuild.IsUpgrade() {
 		u.entry = u.withoutRebuild(u.txn, q)
 	}
 	u.entry.Refusal = nil
 	if misfit == "" {
 		return "continued with its old values", u.keepState(p, losses+minor)
 	}
-	reason := fmt.Sprintf("%s, and it cannot be replaced (%s)", misfit, losses)
-	if p == nil {
-		reason = misfit
+	if p != nil {
+		misfit = fmt.Sprintf("%s, and it cannot be replaced (%s)", misfit, losses)
 	}
-	u.entry.Stop = &catalogue.Stop{Reason: reason, Resumes: q.Resumes}
+	u.entry.Stop = &catalogue.Stop{Reason: misfit, Resumes: q.Resumes}
 	return "stopped", nil
 }
 
@@ -134,22 +159,16 @@ func (u *upgrade) restartRebuild() error {
 }
 
 // fit returns today's plan for the stored version, and the reason why it cannot continue the state, or "". The plan is
-// nil if the spec is no longer valid.
-func (u *upgrade) fit() (_ *plan.Plan, misfit string, _ error) {
+// nil if the spec is no longer valid. renewed is the result of replan, or nil.
+func (u *upgrade) fit(renewed *plan.Plan) (_ *plan.Plan, misfit string, _ error) {
 	p, err := u.catalogue.Compile(u.ctx, u.q)
 	if err != nil {
 		return nil, "its spec is no longer valid: " + errorMessage(err), retryableOnly(err)
 	}
 	if err := p.CheckState(); err != nil {
-		return p, err.Error(), nil
+		return p, "its stored state does not match its plan", nil
 	}
-	return p, u.catalogue.OldValuesConflict(u.ctx, u.q, p), nil
-}
-
-// expires reports whether the query can take the step "continue".
-func (u *upgrade) expires() bool {
-	p, misfit, _ := u.fit()
-	return misfit == "" && p.StateExpires()
+	return p, u.catalogue.OldValuesConflict(u.ctx, u.q, p, cmp.Or(renewed, p)), nil
 }
 
 // keepState gives the stored version, whose plan is p, the present revision. inherited is Stamp.Inherited.
@@ -173,11 +192,8 @@ func (u *upgrade) keepState(p *plan.Plan, inherited string) error {
 	return nil
 }
 
-// awaitsRebuild reports whether a new version is going to follow the stored one.
-func (u *upgrade) awaitsRebuild() bool { return !u.statuses.HasFailed(u.q.Rebuild) }
-
-// awaitsOthers reports whether a handover has to wait: for a rebuild after a change of an input, for the upgrade of a
-// dependent, or for the handover of another query that a dependent reads.
+// awaitsOthers reports whether a handover has to wait: for the upgrade or the rebuild of a dependent, or for the
+// handover of another query that a dependent reads.
 func (u *upgrade) awaitsOthers() (bool, error) {
 	dependents, err := u.catalogue.Dependents(u.q.Name)
 	if err != nil {
@@ -229,7 +245,7 @@ func (u *upgrade) replacement() (v *catalogue.Version, losses, minor string, err
 	case len(f.losses) > 0:
 		return nil, strings.Join(f.losses.Texts(), "; "), "", f.losses.Err()
 	}
-	v.Handover.Halt = true
+	v.Handover.Halt, v.Handover.Upgrades = true, true
 	return v, "", strings.Join(f.minor.Texts(), "; "), nil
 }
 
@@ -240,7 +256,10 @@ const upgradePoll = 20 * time.Millisecond
 // would otherwise cancel their replacement, or be judged by state that is about to go.
 func (s *Service) awaitUpgrade(ctx context.Context, name string) error {
 	isPending := func(q *catalogue.Query) bool {
-		return q.AwaitsUpgrade() && (q.Rebuild == nil || q.Rebuild.NeedsUpgrade() || hasSpecOf(q.Rebuild, q) && runsRebuild(q))
+		if q.Rebuild == nil {
+			return q.AwaitsUpgrade() || q.IsUpgrade() && s.isSwitching(q)
+		}
+		return q.Rebuild.NeedsUpgrade() || q.Rebuild.IsUpgrade() && !s.statuses.HasFailed(q.Rebuild) && runsRebuild(q)
 	}
 	for !s.runsNoJobs {
 		list, err := s.catalogue.WithDependents([]string{name})

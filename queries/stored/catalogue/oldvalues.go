@@ -14,8 +14,8 @@ import (
 )
 
 // OldValuesConflict says why today's rules would give wrong rows over the state of q, which needs an upgrade and has
-// the plan p. It returns "" if they can continue that state.
-func (c *Catalogue) OldValuesConflict(ctx context.Context, q *Query, p *plan.Plan) string {
+// the plan p. It returns "" if they can continue that state. renewed is a plan with the present types of its inputs.
+func (c *Catalogue) OldValuesConflict(ctx context.Context, q *Query, p, renewed *plan.Plan) string {
 	for i, source := range q.Parsed.Topics() {
 		switch {
 		case q.HasRawValues(source) && p.Sources[i].ReadsConvertedValues(ctx, c.topics):
@@ -26,7 +26,7 @@ func (c *Catalogue) OldValuesConflict(ctx context.Context, q *Query, p *plan.Pla
 			return fmt.Sprintf("release 0.3 has stored the rows of %q with other columns", source.Topic)
 		}
 	}
-	if q.SQL != nil && q.SQL.Planner == 1 && p.SQLPins().HasTimeUnits() {
+	if q.SQL != nil && q.SQL.Planner == 1 && renewed.SQLPins().HasTimeUnits() {
 		return "release 0.5 has taken all integer times for milliseconds"
 	}
 	differs := func(n *relation.Node) bool { return hadOtherState(p, n) }

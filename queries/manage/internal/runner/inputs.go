@@ -42,7 +42,7 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 		var backlog [][]log.Offset
 		r.monitor.AwaitsWriter(w.Name)
 		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *checkpoint.Checkpoint) (ready bool, err error) {
-			if q.NeedsUpgrade() && r.query.Handover != nil { // it has no job until its readers have been replaced
+			if q.NeedsUpgrade() { // it has no job, and its replacement waits for its readers
 				return true, nil
 			}
 			if q.HasOutdatedResults(saved) {
