@@ -89,19 +89,19 @@ func (v *Version) Semantics() plan.Semantics {
 	return s
 }
 
-// NeedsUpgrade reports whether the state of the version stems from an earlier plan.Revision. Such a version has no job.
-func (v *Version) NeedsUpgrade() bool {
-	revision, _ := v.decodeStamp()
-	return revision < plan.Revision
+// NeedsUpgrade reports whether a fix has changed what the state of the version holds. Such a version has no job.
+func (q *Query) NeedsUpgrade() bool {
+	revision, _ := q.decodeStamp()
+	return plan.IsAffected(q.Parsed, revision)
 }
 
-// KeptSQLPins returns the pins of p, a plan that keeps the state of v. Until v has been brought up to date, they keep
+// KeptSQLPins returns the pins of p, a plan that keeps the state of q. Until q has been brought up to date, they keep
 // the number of its planner, which says how that state was computed.
-func (v *Version) KeptSQLPins(p *plan.Plan) *sqltable.Pins {
+func (q *Query) KeptSQLPins(p *plan.Plan) *sqltable.Pins {
 	pins := p.SQLPins()
-	if pins != nil && v.SQL != nil && v.NeedsUpgrade() {
+	if pins != nil && q.SQL != nil && q.NeedsUpgrade() {
 		pins = pins.Clone()
-		pins.Planner = v.SQL.Planner
+		pins.Planner = q.SQL.Planner
 	}
 	return pins
 }
