@@ -47,11 +47,8 @@ type Config struct {
 	// sources have cuts.
 	Moments *moments.Finder
 	// Read is closed once another query reads the results. If it is nil, no query ever will.
-	Read <-chan struct{}
-	// StateNumbers gives the numbers that identify the operators in a state log that was started under another plan,
-	// see dataflow.Graph.NumberState. If it is nil, Plan's numbering is used.
-	StateNumbers []int
-	Clock        bus.Clock
+	Read  <-chan struct{}
+	Clock bus.Clock
 	// Tables identifies the keys and columns of the tables that Plan was made for, see Checkpoint.WholeTables.
 	Tables string
 	// SkipDeleted makes the job skip source records that were deleted before it read them. Otherwise they cause an
@@ -113,7 +110,6 @@ type Config struct {
 type Job struct {
 	// These are from the Config.
 	plan      *plan.Plan
-	numbers   []int // operator numbers in the state log, see Config.StateNumbers
 	version   func() feature.Version
 	clock     bus.Clock
 	feeds     *Feeds

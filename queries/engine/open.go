@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 
-	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/internal/epochoutput"
@@ -77,11 +76,6 @@ func (j *Job) build(ctx context.Context) error {
 	built, err := j.plan.Build(input.PartitionsOf(saved), j.flow.values)
 	if err != nil {
 		return err
-	}
-	if j.numbers != nil {
-		if err := built.Graph.NumberState(j.numbers); err != nil {
-			return fault.New(fault.Corrupt, "corrupt_record", "restore query %q: %w", j.plan.Name, err)
-		}
 	}
 	j.repeatLateDrops(built.TemporalJoins)
 	built.Hashes.Job, built.Hashes.Unsaved = j.store.Saved.Generation, func() bool { return j.lacks(feature.Changes) }

@@ -51,14 +51,17 @@ func TestNoTransientRows(t *testing.T) {
 	}
 }
 
-// TestStateNumbersOfJoin: the operator that removes transient rows is not among the numbers that an edit stores.
+// TestStateNumbersOfJoin: the operator that removes transient rows is not among the numbers that a query stores.
 func TestStateNumbersOfJoin(t *testing.T) {
 	t.Parallel()
 	b := idRows(t)
 	config := trialConfig(b, querytest.Plan(t, b, `{"name":"q",`+successors("full")+`}`), Options{})
-	config.StateNumbers = []int{4, 7, 8}
-	if numbers, err := config.Plan.StateNumbers(); err != nil || !slices.Equal(numbers, config.StateNumbers) {
-		t.Errorf("the state has the numbers %v; %v", numbers, err)
+	var numbers []int
+	for _, n := range config.Plan.StatefulNodes() {
+		numbers = append(numbers, n.Number)
+	}
+	if !slices.Equal(numbers, []int{4, 7, 8}) {
+		t.Errorf("the state has the numbers %v", numbers)
 	}
 	if got, err := RunTrial(t.Context(), config, nil); err != nil || len(got.Results) != 1501 {
 		t.Errorf("%d rows, want 1501; %v", len(got.Results), err)

@@ -17,7 +17,7 @@ import (
 func NewJob(c Config) *Job {
 	c.Moments = cmp.Or(c.Moments, &moments.Finder{Topics: c.Topics, Docs: c.Docs})
 	j := &Job{
-		plan: c.Plan, numbers: c.StateNumbers, clock: c.Clock, feeds: c.Feeds, admission: c.Admission,
+		plan: c.Plan, clock: c.Clock, feeds: c.Feeds, admission: c.Admission,
 		options: c.Options, transient: c.Transient, halts: c.Halt, version: c.Version,
 	}
 	j.connectData(&c)

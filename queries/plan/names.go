@@ -49,6 +49,8 @@ type Names struct {
 	// numbers, and Plan.Build fails if they would store different rows. With nil, they are numbered by their position in
 	// the graph.
 	StatefulNodes []statecompat.StatefulNode
+	// StateNumbers replaces those positions for a query without StatefulNodes. It may be nil.
+	StateNumbers []int
 	// Places is what Plan.Places returned for the last edit of the query.
 	Places Places
 	// WriterPlans has the queries that an edited query reads. Only CompileEdit uses it.

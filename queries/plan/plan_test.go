@@ -3,7 +3,6 @@ package plan
 import (
 	"context"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -104,8 +103,8 @@ func TestStateNumbersOfSessions(t *testing.T) {
 		if plan == nil {
 			t.Fatal(problems)
 		}
-		if numbers, err := plan.StateNumbers(); err != nil || !slices.Equal(numbers, []int{c.number}) {
-			t.Errorf("%s: %v, want %d, %v", c.rest, numbers, c.number, err)
+		if nodes := plan.StatefulNodes(); len(nodes) != 1 || nodes[0].Number != c.number {
+			t.Errorf("%s: %v, want %d", c.rest, nodes, c.number)
 		}
 	}
 }

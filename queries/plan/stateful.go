@@ -89,6 +89,12 @@ func (b *builder) recordStatefulNodes(of step) {
 // numberState assigns state numbers to the stateful operators. If the query has a stored list, it uses those numbers.
 func (p *Plan) numberState(g *dataflow.Graph, nodes []statecompat.StatefulNode) error {
 	numbers, stored := g.StateNumbers(), p.stored
+	if edited := p.last().names.StateNumbers; stored == nil && edited != nil {
+		if len(edited) != len(nodes) {
+			return fmt.Errorf("the saved state has %d operators, but the plan has %d", len(edited), len(nodes))
+		}
+		copy(numbers, edited)
+	}
 	if stored != nil && len(stored) != len(nodes) {
 		return fmt.Errorf("the saved state has %d operators, but the plan has %d", len(stored), len(nodes))
 	}
@@ -133,15 +139,6 @@ func (p *Plan) StateSpan(of *Source) (spanMs int64, bounded bool) {
 	mayKeepRows := func(n statecompat.StatefulNode) bool { return !strings.HasPrefix(n.ID, "join") }
 	_, spanMs = p.Waits()
 	return spanMs, !of.Table && !of.Static && !slices.ContainsFunc(p.StatefulNodes(), mayKeepRows)
-}
-
-// StateNumbers returns the numbers that identify the stateful operators in the state log.
-func (p *Plan) StateNumbers() (numbers []int, _ error) {
-	nodes, err := p.statefulNodes()
-	for _, n := range nodes {
-		numbers = append(numbers, n.Number)
-	}
-	return numbers, err
 }
 
 // checkSize returns a problem if the query has too many stateful operators.

@@ -113,3 +113,18 @@ func TestEditsOfStoredColumns(t *testing.T) {
 		}
 	}
 }
+
+// TestStateNumbersOfAnEdit: a query without a list of operators keeps the numbers that its first edit has stored.
+func TestStateNumbersOfAnEdit(t *testing.T) {
+	t.Parallel()
+	const text = `{"name":"q","source":{"topic":"in"},"window":{"tumbling":10},"aggregate":{"n":"count()"}}`
+	for _, numbers := range [][]int{{9}, {9, 10}} {
+		p, _, problems := Names{Topics: everyTopic{}, StateNumbers: numbers}.Compile(t.Context(), []byte(text))
+		if problems != nil {
+			t.Fatal(problems)
+		}
+		if fits := len(numbers) == 1; fits != (p.CheckState() == nil) || fits && p.StatefulNodes()[0].Number != 9 {
+			t.Errorf("with %v, the plan has %v: %v", numbers, p.StatefulNodes(), p.CheckState())
+		}
+	}
+}

@@ -196,13 +196,7 @@ func (s *Service) recordEdit(
 	if e.FirstDelays == nil && !slices.Equal(old.Delays(), next.Delays()) {
 		e.FirstDelays = old.Delays()
 	}
-	if err := cmp.Or(s.noteRewrite(ctx, q, e), s.editSinks(ctx, q, e)); err != nil {
-		return err
-	}
-	if e.StateNumbers == nil && e.StatefulNodes == nil {
-		e.StateNumbers, err = old.StateNumbers()
-	}
-	return err
+	return cmp.Or(s.noteRewrite(ctx, q, e), s.editSinks(ctx, q, e))
 }
 
 // noteRewrite sets RewriteEdit in e if the edit changes the rows that the view of q has. It does not during an upgrade,

@@ -89,6 +89,7 @@ func (c *compiler) recompileWith(
 		names.Others = pinnedResolver{newVersion.Reads, c.resolver(ctx)}
 	}
 	newVersion.Formats, newVersion.Zones, newVersion.StatefulNodes, newVersion.Places = nil, nil, nil, nil
+	newVersion.StateNumbers = nil
 	names.SQLTables = tableDefs.Renewed(c.tables.Resolver(ctx, names))
 	// Default to the old table definitions. If the SQL no longer compiles, newVersion keeps these stale definitions, and
 	// its job detects that the tables have changed.

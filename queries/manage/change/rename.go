@@ -75,7 +75,7 @@ func (s *Service) checkContinues(ctx context.Context, q *catalogue.Query, newEnt
 	for _, v := range q.WithEntry(newEntry).Jobs() {
 		p, err := s.catalogue.Compile(ctx, v)
 		if err == nil {
-			_, err = p.StateNumbers()
+			err = p.CheckState()
 		}
 		if fault.Retryable(err) {
 			return err

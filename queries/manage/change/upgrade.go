@@ -185,9 +185,6 @@ func (u *upgrade) keepState(p *plan.Plan, inherited string) error {
 	u.entry.Inherited = inherited
 	if u.entry.StatefulNodes == nil {
 		u.entry.StatefulNodes = p.StatefulNodes()
-		for i := range min(len(u.entry.StateNumbers), len(u.entry.StatefulNodes)) {
-			u.entry.StatefulNodes[i].Number = u.entry.StateNumbers[i]
-		}
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (pv *Previewer) flushWindows(
 	options := pv.config.Options
 	options.FixedEpochs = true
 	config := pv.withMemoryLimits(ctx, engine.Config{
-		ID: q.ID, Owner: "copy", Shard: q.Shard, StateNumbers: q.StateNumbers, Plan: boundedPlan(compiled),
+		ID: q.ID, Owner: "copy", Shard: q.Shard, Plan: boundedPlan(compiled),
 		Topics: copied, Docs: copied, Values: engine.BindValues(ctx, pv.config.Values), Clock: pv.node.Clock,
 		Options: options, Transient: true,
 	})

@@ -66,8 +66,8 @@ type Version struct {
 	Edited bool `json:"edited,omitempty"`
 	// Places says where the state has the aggregates, once an edit has changed them.
 	Places plan.Places `json:"places,omitempty"`
-	// StateNumbers is passed on as engine.Config.StateNumbers. It is set by the first edit of a version without
-	// StatefulNodes.
+	// StateNumbers is passed on as plan.Names.StateNumbers. Only earlier releases have set it, at the first edit of a
+	// version without StatefulNodes.
 	StateNumbers []int `json:"state_numbers,omitempty"`
 	// Columns is the result of Plan.Order for the spec after an edit.
 	Columns []string `json:"columns,omitempty"`
@@ -132,7 +132,7 @@ type Version struct {
 
 // WithSpecOf returns the version with the members that an edit changes taken from another one.
 func (v Version) WithSpecOf(other *Version) Version {
-	v.Spec, v.StateNumbers, v.Columns, v.Zones = other.Spec, other.StateNumbers, other.Columns, other.Zones
+	v.Spec, v.Columns, v.Zones = other.Spec, other.Columns, other.Zones
 	v.Reads, v.Tables, v.SQL, v.LaterFormats = other.Reads, other.Tables, other.SQL, other.LaterFormats
 	v.FirstDelays, v.Places, v.Rewrites, v.Resends = other.FirstDelays, other.Places, other.Rewrites, other.Resends
 	return v

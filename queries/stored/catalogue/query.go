@@ -242,7 +242,7 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 	}
 	names.Topics, names.Formats, names.Pins, names.SchemasOf = c.topics, c.formats, q.Formats, q.SchemasOf
 	names.Columns, names.StatefulNodes, names.Places, names.PresentRows = q.Columns, q.StatefulNodes, q.Places, c
-	names.Rewrites, names.Resends = q.Rewrites, q.Resends
+	names.Rewrites, names.Resends, names.StateNumbers = q.Rewrites, q.Resends, q.StateNumbers
 	names.Existing, names.Semantics, names.SinkKinds = true, q.Semantics(), c.kinds
 	p, _, problems := names.WithLaterPins(q.LaterFormats).CompileSpec(ctx, q.Parsed)
 	if len(problems) > 0 {

@@ -24,9 +24,6 @@ func (q *Query) StoredTable(p *plan.Plan, from int) (plan.Seed, error) {
 	s := plan.Seed{From: from, Number: nodes[at].Number, Columns: nodes[at].Columns}
 	s.LooseNames = q.NeedsUpgrade() || q.Inherited != ""
 	if q.StatefulNodes == nil {
-		if len(q.StateNumbers) == len(nodes) {
-			s.Number = q.StateNumbers[at]
-		}
 		if q.Columns != nil && len(p.Sources) == 1 { // an edit has kept the order of the stored columns
 			s.Columns = q.Columns
 		} else if q.HasRecordKeyColumn() {

@@ -47,7 +47,7 @@ func (u *Runner) saveDeferred(
 		return err
 	}
 	p.MaxStateBytes, p.MaxDiskBytes = 0, 0
-	config.Plan, config.StateNumbers, config.Origin = p, original.StateNumbers, origin
+	config.Plan, config.Origin = p, origin
 	config.Owner, config.Halt, config.RewriteEdit = config.Owner+saveJobSuffix, nil, 0
 	return engine.NewJob(config).SaveDeferred(ctx)
 }

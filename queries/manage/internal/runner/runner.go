@@ -349,7 +349,7 @@ func (u *Runner) rebuiltBy(r *Run, saved *checkpoint.Checkpoint) (*checkpoint.Ch
 // jobConfig returns the parts of a job's configuration that do not depend on a Run.
 func (u *Runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine.Config {
 	c := engine.Config{
-		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
+		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard,
 		Tables: q.TablesFingerprint(), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
 		Options: u.config.Options, Mirrors: u.config.Mirrors, Version: u.config.Version,
 		Budget: u.config.Budget, Admission: u.buffers.jobs, Feeds: u.buffers.feeds, Moments: u.config.Moments,
