@@ -36,6 +36,8 @@ const (
 		`"aggregate":{"n":"sum(v * 3)"},"select":{"k":"k","n":"n"}`
 )
 
+var stampOf06 = catalogue.Stamp{Sessions: 1, Release: "0.4", ExactKeys: true}
+
 // upgradeRig has the stored data of a stopped node with old queries.
 type upgradeRig struct {
 	t      *testing.T
@@ -60,7 +62,7 @@ func withOldQueries(t *testing.T, isTrimmed bool, meanwhile func(*managed), spec
 	m.stop()
 	r.alter(func(e *catalogue.Entry, _ *catalogue.IDs) {
 		e.Spec, e.Text = []byte(strings.ReplaceAll(string(e.Spec), oldRule, presentRule)), ""
-		e.Stamp = catalogue.Stamp{Sessions: 1, Release: "0.4", ExactKeys: true}
+		e.Stamp = stampOf06
 	})
 	if isTrimmed {
 		if err := b.Trim("in", 0, 2); err != nil {
@@ -326,5 +328,30 @@ func TestUpgradeBesideARebuildOfAReader(t *testing.T) {
 		defer m.stop()
 		settle()
 		m.wantTable("q", `{"total":33}`)
+	})
+}
+
+// TestFilesContinueAfterRestoreAndUpgrade: the files from before the backup count as the query's own, so unchanged rows
+// are not written again, and the offsets have no gap.
+func TestFilesContinueAfterRestoreAndUpgrade(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, b := newLake(t), querytest.Bus(t, []string{`{"id":1,"n":1}`})
+		m := l.start(t, b)
+		m.create(toFiles(`,"table":{"key":"id"}}`, `,"every":"1s"`))
+		settle()
+		m.stop()
+		(&upgradeRig{t: t, bus: b}).alter(func(e *catalogue.Entry, _ *catalogue.IDs) { e.Stamp = stampOf06 })
+		restored, err := b.Restored()
+		if err != nil {
+			t.Fatal(err)
+		}
+		m = l.start(t, restored)
+		defer m.stop()
+		settle()
+		querytest.Append(t, restored, 0, `{"id":2,"n":2}`)
+		settle()
+		l.want(t, `q/q-0 {"_op":"upsert","_offset":0,"id":1,"n":1}`, `q/q-1 {"_op":"upsert","_offset":1,"id":2,"n":2}`)
+		m.wantSinkWarning("q", "")
 	})
 }

@@ -94,6 +94,7 @@ func (t *writer) findOthers(ctx context.Context) (others otherFiles, above log.O
 	}
 	var least log.Offset
 	var continued []string
+	hasRestored := false // a file from before a restore
 	for _, file := range all {
 		name, ok := recordfile.ParseSinkName(file.Name)
 		if !ok || name.Altered {
@@ -101,6 +102,7 @@ func (t *writer) findOthers(ctx context.Context) (others otherFiles, above log.O
 		}
 		run, offset, own := name.Run, log.Offset(name.First), name.Query == t.FirstName
 		if run == t.saved.Run || offset < t.saved.Before[run] {
+			hasRestored = hasRestored || run != t.saved.Run
 			continue
 		}
 		if slices.Contains(t.saved.Continued, run) {
@@ -117,7 +119,7 @@ func (t *writer) findOthers(ctx context.Context) (others otherFiles, above log.O
 		}
 	}
 	t.saved.Continued = continued
-	if continued == nil {
+	if continued == nil && !hasRestored {
 		t.saved.Inherited = nil
 	}
 	return others, above, nil

@@ -68,13 +68,13 @@ func (t *writer) follow(ctx context.Context) error {
 		if !old.hasFiles() {
 			continue
 		}
-		t.saved.Continued, t.saved.Inherited = nil, nil
+		t.saved.Continued, t.saved.Inherited, t.saved.Before = nil, nil, nil
 		before := v.Sink.Options.(*options)
 		continues := v.Sink.Changes == t.Sink.Changes && (t.Sweeper != nil || !t.Sink.Changes)
 		if continues && before.extension() == t.extension() &&
 			slices.Equal(before.partitionBy, t.partitionBy) && old.AddsKey == t.saved.AddsKey {
 			t.saved.Continued, t.saved.Inherited, t.saved.Flawed = runs, &old.Columns, old.flawsByRun()
-			t.saved.HexKeys, t.saved.Adds = old.HexKeys, !t.Sink.Changes
+			t.saved.HexKeys, t.saved.Adds, t.saved.Before = old.HexKeys, !t.Sink.Changes, old.Before
 		}
 	}
 	return nil
