@@ -25,11 +25,8 @@ type Seeder struct {
 	misplaced bool // a row may have another key than it had in the other table
 }
 
-// Indexes in the results of Table.Spaces and Table.counts.
-const (
-	rowsSpace, summarySpace, carryoversSpace = 0, 1, 6
-	passesCount                              = 5
-)
+// Indexes in the result of Table.Spaces.
+const rowsSpace, summarySpace, carryoversSpace = 0, 1, 6
 
 // NewSeeder returns a Seeder for t. from has the index of each decoded column in the rows of the other table.
 // looseBefore is 0 unless that table may have loose aliases, see loosealiases.go. It is then later than all its rows.
@@ -81,10 +78,11 @@ func (s *Seeder) addSummary(key string, value []byte) {
 		return
 	}
 	r := entry.Reader{Src: value}
-	for range passesCount {
-		r.Uvarint()
+	for _, count := range t.counts(nil) {
+		if n := r.Uvarint(); count == &t.passes { // the others follow from the rows
+			t.passes = n
+		}
 	}
-	t.passes = r.Uvarint()
 }
 
 func (s *Seeder) addRow(key []byte, v version) (err error) {

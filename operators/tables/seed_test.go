@@ -87,6 +87,20 @@ func TestSeedFromTheStateLog(t *testing.T) {
 	r.want("a", "b")
 }
 
+// TestSeededPlaceholder: a row that has been stored with Debezium's placeholder gets its warning in the new version too.
+func TestSeededPlaceholder(t *testing.T) {
+	t.Parallel()
+	r := newKeyedRun(t)
+	r.seed([]int{0}, 0, func(s *Seeder) error {
+		id := codecs.StringValue("__debezium_unavailable_value")
+		value := entry.AppendSized(appendPlace(nil, place{t: 1}), entry.AppendValue(nil, id))
+		return s.AddLogged(dataflow.StateEntry{Key: codecs.AppendKey([]byte{rowEntry}, id), Value: value})
+	})
+	if lasting, _ := r.Warnings(); len(lasting) != 1 || !strings.Contains(lasting[0], "placeholder") {
+		t.Errorf("warnings: %q", lasting)
+	}
+}
+
 // lowered is the first column in lower case.
 type lowered struct{}
 

@@ -38,25 +38,33 @@ const (
 	carryoverNote  = 'h'
 )
 
-// Restore implements dataflow.Keyed.
-func (t *Table) Restore(e dataflow.StateEntry) error {
+// splitEntry returns the parts of an entry or of a note.
+func splitEntry(e dataflow.StateEntry) (kind byte, name, value []byte, _ error) {
 	if note, is := bytes.CutPrefix(e.Key, []byte(notePrefix)); is && e.Deleted {
 		r := entry.Reader{Src: note}
-		kind, name := r.Byte(), r.Sized()
-		if !r.Bad {
-			return t.restoreNote(kind, name, r.Src)
+		if kind, name = r.Byte(), r.Sized(); r.Bad || kind == rowEntry {
+			return 0, nil, nil, entry.ErrDamaged
 		}
-		return entry.ErrDamaged
+		return kind, name, r.Src, nil
 	}
+	if len(e.Key) < 2 {
+		return 0, nil, nil, entry.ErrDamaged
+	}
+	return e.Key[0], e.Key[1:], e.Value, nil
+}
+
+// Restore implements dataflow.Keyed.
+func (t *Table) Restore(e dataflow.StateEntry) error {
+	kind, name, value, err := splitEntry(e)
 	switch {
-	case len(e.Key) < 2:
-		return entry.ErrDamaged
-	case e.Key[0] != rowEntry:
-		return t.restoreNote(e.Key[0], e.Key[1:], e.Value)
+	case err != nil:
+		return err
+	case kind != rowEntry:
+		return t.restoreNote(kind, name, value)
 	case !e.Deleted:
-		return t.restoreRow(e.Key[1:], e.Value)
+		return t.restoreRow(name, value)
 	}
-	if old, known := t.lookup(e.Key[1:]); known {
+	if old, known := t.lookup(name); known {
 		if t.waits(&old) {
 			t.changes.cancel(old.change)
 		} else if len(old.cells) == 0 {
@@ -125,30 +133,24 @@ func (t *Table) restoreNote(kind byte, name, value []byte) error {
 
 // AddLogged is like Seeder.AddKeyed for an entry of the state log.
 func (s *Seeder) AddLogged(e dataflow.StateEntry) error {
-	if len(e.Key) < 2 {
-		return entry.ErrDamaged
-	}
-	kind, name, r := e.Key[0], e.Key[1:], entry.Reader{Src: e.Value}
-	if note, is := bytes.CutPrefix(e.Key, []byte(notePrefix)); is && e.Deleted {
-		r.Src = note
-		kind, name = r.Byte(), r.Sized()
-	}
+	kind, name, value, err := splitEntry(e)
 	switch {
-	case r.Bad:
-		return entry.ErrDamaged
+	case err != nil:
+		return err
 	case kind == carryoverNote:
-		return s.addCarryover(name, r.Src)
+		return s.addCarryover(name, value)
 	case kind != rowEntry:
-		return s.table.restoreNote(kind, name, r.Src)
+		return s.table.restoreNote(kind, name, value)
 	case e.Deleted:
 		s.drop(name)
 		return nil
 	}
+	r := entry.Reader{Src: value}
 	v := version{place: readPlace(&r), cells: r.Sized()}
-	v.readSections(&r)
-	if r.Bad {
+	if v.readSections(&r); r.Bad {
 		return entry.ErrDamaged
 	}
+	s.table.upgrade(name, &v)
 	return s.addRow(name, v)
 }
 

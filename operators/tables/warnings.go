@@ -20,7 +20,7 @@ const (
 		`query had not read, so a row may have kept an outdated value; take a new snapshot of the table, and set its ` +
 		`REPLICA IDENTITY to FULL to get such values every time`
 	storedPlaceholder = `topic %q: an earlier release has stored Debezium's placeholder for unchanged values in some rows; ` +
-		`restart the query to read their values from the topic`
+		`take a new snapshot of the table to get their values`
 	unknownBeforeJoin = `topic %q: Debezium left out the unchanged value of %s, so it is null for "on" and for the ` +
 		`"filter" and "event_time" of this source; test it in the "filter" of the join, which has the earlier value, or set ` +
 		`the table's REPLICA IDENTITY to FULL`
