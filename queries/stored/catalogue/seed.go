@@ -21,8 +21,7 @@ func (q *Query) StoredTable(p *plan.Plan, from int) (plan.Seed, error) {
 	if at < 0 {
 		return plan.Seed{}, errors.New("cannot be found in its state")
 	}
-	s := plan.Seed{From: from, Number: nodes[at].Number, Columns: nodes[at].Columns}
-	s.LooseNames = q.NeedsUpgrade() || q.Inherited != ""
+	s := plan.Seed{From: from, Number: nodes[at].Number, Columns: nodes[at].Columns, LooseNames: q.hasLooseNames()}
 	if q.StatefulNodes == nil {
 		if q.Columns != nil && len(p.Sources) == 1 { // an edit has kept the order of the stored columns
 			s.Columns = q.Columns
@@ -32,6 +31,10 @@ func (q *Query) StoredTable(p *plan.Plan, from int) (plan.Seed, error) {
 	}
 	return s, nil
 }
+
+// hasLooseNames reports whether stored rows may stem from release 0.6 or earlier, see plan.Seed.LooseNames. Any other
+// alias must not be converted, because it may equal the loose name of another key.
+func (v *Version) hasLooseNames() bool { return !v.DecodedRecords || v.Inherited != "" }
 
 // HasRawValues reports whether the stored rows of a table have Debezium's values as they were sent, such as days for a
 // date. Releases up to 0.3 converted only decimals.
