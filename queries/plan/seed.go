@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"leat/codecs"
@@ -38,16 +37,18 @@ func (all Seeds) Has(source int) bool {
 	return slices.ContainsFunc(all, func(s Seed) bool { return s.Source == source })
 }
 
-// MissingBeginnings returns those results of Plan.MissingBeginnings that concern the topics of seeded tables.
+// MissingBeginnings returns those results of Plan.MissingBeginnings that concern the seeded tables.
 func (all Seeds) MissingBeginnings(p *Plan, topics bus.Topics) spec.Warnings {
 	if len(all) == 0 {
 		return nil
 	}
-	return slices.DeleteFunc(p.MissingBeginnings(topics, topics), func(text string) bool {
-		return !slices.ContainsFunc(all, func(s Seed) bool {
-			return strings.Contains(text, strconv.Quote(p.Sources[s.Source].Topic))
-		})
-	})
+	l := Names{Topics: topics, Records: topics}.linter(p)
+	sources := l.Sources
+	l.Sources = nil
+	for _, s := range all {
+		l.Sources = append(l.Sources, sources[s.Source])
+	}
+	return l.MissingRows()
 }
 
 // sourceStep returns the step that reads Sources[source].
