@@ -19,7 +19,6 @@ import (
 	"leat/queries/manage/status"
 	"leat/queries/output"
 	"leat/queries/querytest"
-	"leat/queries/querytest/entrytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/querytest/fetchtest"
 	"leat/queries/results"
@@ -102,13 +101,6 @@ func (m *managed) create(spec string) {
 	if _, _, _, err := m.Changes.Create(context.Background(), []byte(spec)); err != nil {
 		m.t.Fatal(err)
 	}
-	synctest.Wait()
-}
-
-// createAs06 stores a query as release 0.6 did.
-func (m *managed) createAs06(spec string) {
-	m.t.Helper()
-	entrytest.Store(m.t, m.Manager, m.config, spec)
 	synctest.Wait()
 }
 

@@ -1,20 +1,19 @@
-// Package entrytest stores queries as earlier releases did, for tests of how they continue.
-package entrytest
+package queries
 
 import (
 	"context"
-	"testing"
+	"testing/synctest"
 
 	"leat/log/bus"
-	"leat/queries/manage"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/sqlcatalog"
 )
 
-// Store adds a query to the catalogue of m, whose configuration is c, with the entry that release 0.6 would write.
-func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string) {
+// createAs06 adds a query to the catalogue with the entry that release 0.6 would write.
+func (m *managed) createAs06(text string) {
+	t, c := m.t, m.config
 	t.Helper()
 	ctx := t.Context()
 	queries := catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
@@ -48,4 +47,5 @@ func Store(t testing.TB, m *manage.Manager, c manage.ManagerConfig, text string)
 	if err != nil {
 		t.Fatal(err)
 	}
+	synctest.Wait()
 }
