@@ -180,9 +180,8 @@ func (e *Expr) timing(negated bool) (t Timing, problem string) {
 	return t, ""
 }
 
-func (e *Expr) hasBound() (found bool) {
-	e.visit(func(part *Expr) { found = found || part.op == opBound })
-	return found
+func (e *Expr) hasBound() bool {
+	return e.hasPart(func(part *Expr) bool { return part.op == opBound })
 }
 
 // TimingOf returns the timing of a filter whose names have not been resolved. A filter that is not valid counts as

@@ -77,7 +77,6 @@ func (e *Expr) KeyUses() (uses []KeyUse) {
 }
 
 // ReadsHeader reports whether the expression calls header().
-func (e *Expr) ReadsHeader() (reads bool) {
-	e.visit(func(part *Expr) { reads = reads || slices.Contains(part.path.Steps(), headerStep) })
-	return reads
+func (e *Expr) ReadsHeader() bool {
+	return e.hasPart(func(part *Expr) bool { return slices.Contains(part.path.Steps(), headerStep) })
 }

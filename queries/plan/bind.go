@@ -48,5 +48,5 @@ func (n Names) sinkConfig() sinkbind.Config {
 
 // SinksOf returns the sinks of a query, and the problems with them. It uses only SinkKinds.
 func (n Names) SinksOf(q *Query) ([]sink.Sink, spec.Problems) {
-	return sinkbind.Parse(n.sinkConfig(), q)
+	return sinkbind.Parse(n.SinkKinds, q)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"leat/codecs"
 	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -104,12 +103,6 @@ func (p *Plan) describe(b bound) {
 
 // Query is a parsed query with its relational tree.
 type Query = lower.Query
-
-// Parse parses the text of a query. zones are the time zone rules that were stored with it, or nil for the current
-// rules.
-func Parse(text []byte, zones codecs.ZoneRules) (*Query, spec.Problems) {
-	return Names{Zones: zones}.Parse(text)
-}
 
 // Parse parses the text of a query that may read other queries and database tables. It uses only Zones, Others, Tables,
 // SQLTables, Limited and, if it is set, Topics. The query is nil only if the text is SQL or not a JSON object.

@@ -55,7 +55,7 @@ func (s *stage) layOutSources(earlier []*stage, failure *layoutFailure) {
 	for i, n := range sources {
 		from := newSource(n, i, earlier, failure)
 		from.versioned = i > 0 && joins[i-1].Op.(relation.Join).Table
-		from.layOutKeyAndFilter(s.names)
+		from.layOutKeyAndFilter()
 		s.sources, s.steps = append(s.sources, from), append(s.steps, from)
 	}
 	for _, from := range s.sources {

@@ -73,7 +73,7 @@ func TestPropertiesOfRows(t *testing.T) {
 		reading(`"source":ORDERS,"group_by":["a"]`, `"join":{"type":"full","on":[["a","a"]],"left":{"query":"s"},`+
 			`"right":{"query":"s"}}`): "retracts, unordered, by [left.a right.a right.(present)]",
 	} {
-		q, problems := Parse([]byte(tablesOfKeys.Replace(`{"name":"q",`+members+`}`)), nil)
+		q, problems := Names{}.Parse([]byte(tablesOfKeys.Replace(`{"name":"q",` + members + `}`)))
 		if problems != nil {
 			t.Errorf("%s: %s", members, problems)
 		} else if got := rowsText(q.Rows); got != want {

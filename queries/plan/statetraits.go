@@ -11,15 +11,11 @@ import (
 func (p *Plan) StateExpires() bool {
 	lasts := func(s *stage) bool {
 		ranksForEver := s.ranked != nil && s.Window == nil && s.rankedWindow() == nil
-		return s.Window != nil && s.Window.Running || len(s.overs) > 0 || s.pattern != nil || ranksForEver
+		isRunning := s.Window != nil && s.Window.Running
+		return s.rows.OverTables() || isRunning || len(s.overs) > 0 || s.pattern != nil || ranksForEver
 	}
 	isTable := func(s Source) bool { return s.isTable }
-	return !p.Retracts() && !slices.ContainsFunc(p.Sources, isTable) && !slices.ContainsFunc(p.stages, lasts)
-}
-
-// Retracts reports whether a step evaluates its expressions again for a stored row, to undo what that row has added.
-func (p *Plan) Retracts() bool {
-	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.rows.OverTables() })
+	return !slices.ContainsFunc(p.Sources, isTable) && !slices.ContainsFunc(p.stages, lasts)
 }
 
 // KeyExpressions returns the expressions whose values must stay the same while the state lasts: those that a retraction

@@ -83,7 +83,7 @@ func (s *sourceStep) parse(text string) *expr.Expr {
 }
 
 // layOutKeyAndFilter lays out the nodes of the source that come before a relation.Unnest.
-func (s *sourceStep) layOutKeyAndFilter(names *Names) {
+func (s *sourceStep) layOutKeyAndFilter() {
 	rest, keyed := s.layOutAsTable(), s.rows
 	for _, n := range rest {
 		if relation.Is[relation.Unnest](n) || relation.Is[relation.Expand](n) {

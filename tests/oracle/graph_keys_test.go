@@ -19,14 +19,14 @@ import (
 // has no hidden members, so it skips keys that have some. If such a key is not unique, the query or its reader loses
 // rows.
 func areUniqueKeys(g *Graph, want *GraphOutcome) error {
-	q, problems := plan.Parse(g.JSON(), nil)
+	q, problems := plan.Names{}.Parse(g.JSON())
 	if problems != nil {
 		return problems.Fault()
 	}
 	for _, s := range g.stages() {
 		declared := q
 		if s != g.Root {
-			declared = q.Stage(s.Name)
+			declared = q.All[slices.IndexFunc(q.Stages, func(stage *spec.Query) bool { return stage.Name == s.Name })]
 		}
 		if rows := want.stages[s].rows; declared.Rows.IsTable() && declared.Rows.OneRow && len(rows) > 1 {
 			return fmt.Errorf("stage %s is declared to have one row, and has %d", s.Name, len(rows))

@@ -141,12 +141,12 @@ func TestResultsSpecs(t *testing.T) {
 		{`{"max_bytes":1.5}`, "/results/max_bytes", "integer"}, {`{"max_bytes":-1}`, "/results/max_bytes", "integer"},
 		{`{"max_byte":1}`, "/results/max_byte", "max_bytes"},
 	} {
-		_, problems := plan.Parse([]byte(`{"name":"q","source":{"topic":"in"},"results":`+c.results+`}`), nil)
+		_, problems := plan.Names{}.Parse([]byte(`{"name":"q","source":{"topic":"in"},"results":` + c.results + `}`))
 		if len(problems) != 1 || problems[0].Pointer != c.pointer || !strings.Contains(problems[0].Message, c.text) {
 			t.Errorf("%s: %+v", c.results, problems)
 		}
 	}
-	spec, problems := plan.Parse([]byte(`{"name":"q","source":{"topic":"in"},"results":{"ttl":"7d","max_bytes":0}}`), nil)
+	spec, problems := plan.Names{}.Parse([]byte(`{"name":"q","source":{"topic":"in"},"results":{"ttl":"7d","max_bytes":0}}`))
 	if len(problems) > 0 || spec.Results != (bus.Retention{TTLMs: 7 * int64(24*60*60*1000), MaxBytes: bus.NoBound}) {
 		t.Errorf("%+v, %v", spec.Results, problems)
 	}

@@ -167,7 +167,7 @@ func textsOf(parts iter.Seq[string]) (codecs.Value, error) {
 	return w.value(), nil
 }
 
-// initcap returns the function that gives each word a capital in front, and small letters otherwise.
+// initcap gives each word a capital in front, and small letters otherwise.
 func initcap(s string) string {
 	inside := false
 	return strings.Map(func(r rune) rune {

@@ -56,7 +56,6 @@ type Service struct {
 	dependencies *dependencies.Graph
 	statuses     *status.Reader
 	runner       *runner.Runner
-	require      func(ctx context.Context, f feature.Feature) error
 
 	compiler    *compiler
 	readerGuard *readerGuard
@@ -70,7 +69,7 @@ type Service struct {
 func New(c Config) *Service {
 	s := &Service{
 		clock: c.Node.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: c.Catalogue,
-		dependencies: c.Dependencies, statuses: c.Statuses, runner: c.Runner, require: c.Require, spaces: c.Spaces,
+		dependencies: c.Dependencies, statuses: c.Statuses, runner: c.Runner, spaces: c.Spaces,
 		losses: sweep.Losses{Catalogue: c.Catalogue, Topics: c.Topics, Docs: c.Docs},
 	}
 	s.compiler = &compiler{

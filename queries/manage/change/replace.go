@@ -116,7 +116,7 @@ func tableKeyWarning(q, built *catalogue.Query) spec.Warnings {
 }
 
 // mayComputeOtherRows reports whether a new version with the spec of q may have other rows than q. That is so if q has
-// been edited or has failed, or keeps earlier rules, schemas or table definitions.
+// been edited or has failed, or keeps earlier choices, values, schemas or table definitions.
 func (r *request) mayComputeOtherRows(ctx context.Context, q *catalogue.Query) (bool, error) {
 	if q.Edited || q.Columns != nil || q.StateNumbers != nil || r.statuses.HasFailed(q) {
 		return true, nil

@@ -18,7 +18,7 @@ import (
 
 // bindKeptKey resolves "key": "key()" in a topic sink, which preserves the key of the source record. It returns false
 // if the sink has a different key.
-func bindKeptKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) bool {
+func bindKeptKey(q *lower.Query, s *sink.Sink, r *spec.Reader) bool {
 	if !s.WritesRecords() || s.Keys == nil {
 		return false
 	}
@@ -65,7 +65,7 @@ func checkKeptHeaders(q *lower.Query, s *sink.Sink, r *spec.Reader) {
 }
 
 // bindKey compiles the key of a sink against the output rows.
-func bindKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) {
+func bindKey(q *lower.Query, s *sink.Sink, r *spec.Reader) {
 	row := &OutputScope{Members: s.Members}
 	topics := q.Topics()
 	if len(topics) == 1 {

@@ -65,11 +65,10 @@ func Bind(ctx context.Context, config Config, sources *sourcebind.Binding) Resul
 	return b.Result
 }
 
-// Parse returns the sinks of a query. Unlike Bind, it resolves only their keys, not their formats. It uses only
-// config.Kinds.
-func Parse(config Config, q *lower.Query) ([]sink.Sink, spec.Problems) {
+// Parse returns the sinks of a query. Unlike Bind, it resolves only their keys, not their formats.
+func Parse(kinds sink.Kinds, q *lower.Query) ([]sink.Sink, spec.Problems) {
 	r := &spec.Reader{Reporter: q.Reporter()}
-	return config.parseSinks(q, r), r.Problems()
+	return parseSinks(kinds, q, r), r.Problems()
 }
 
 // DetailUse reports whether the destination of q's results can store extra precision (codecs.Detail), such as the
@@ -83,7 +82,7 @@ func DetailUse(kinds sink.Kinds, q *lower.Query, typedCaller bool) sourcebind.De
 	return sourcebind.DetailUse{Records: to.Format.Name != "", Columns: typedCaller || to.Columns || to.Parquet}
 }
 
-func (c Config) parseSinks(q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
+func parseSinks(kinds sink.Kinds, q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
 	taken := map[string]bool{}
 	for _, s := range q.Topics() {
 		taken[s.Topic] = true
@@ -104,8 +103,8 @@ func (c Config) parseSinks(q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
 			s.Changes, s.Withdraws = rows.Changes != relation.AppendOnly, rows.Changes == relation.Retract
 			s.AllKeys, s.Unique = rows.HasView(), s.Changes && rows.OverTables()
 		}
-		if !bindKeptKey(q, c, &s, r) {
-			bindKey(q, c, &s, r)
+		if !bindKeptKey(q, &s, r) {
+			bindKey(q, &s, r)
 		}
 		checkKeptHeaders(q, &s, r)
 		checkKeyFields(&s, r)
@@ -113,7 +112,7 @@ func (c Config) parseSinks(q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
 		sinks = append(sinks, s)
 	}
 	if q.Sink != nil {
-		if to, ok := c.Kinds.Read(r, q.Sink); ok {
+		if to, ok := kinds.Read(r, q.Sink); ok {
 			add(output.Results, q.Sink, to)
 		}
 	}
@@ -143,7 +142,7 @@ func followsPartitions(q *lower.Query) bool {
 
 // bindSinks resolves the sinks of the query. A sink's topic need not exist yet; it is created later.
 func (b *binder) bindSinks() {
-	b.Sinks = b.parseSinks(b.query, &spec.Reader{Reporter: b.Reporter})
+	b.Sinks = parseSinks(b.Kinds, b.query, &spec.Reader{Reporter: b.Reporter})
 	for i := range b.Sinks {
 		s := &b.Sinks[i]
 		b.refuseOwned(s)

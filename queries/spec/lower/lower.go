@@ -152,14 +152,6 @@ func (q *Query) Outputs() []relation.Output {
 	return project.Outputs
 }
 
-// Stage returns the stage with a name, nil if there is none.
-func (q *Query) Stage(name string) *Query {
-	if i := slices.IndexFunc(q.Stages, func(s *spec.Query) bool { return s.Name == name }); i >= 0 {
-		return q.All[i]
-	}
-	return nil
-}
-
 // Identity returns the columns that tell the latest rows of the query apart, with the names that they have before
 // "select". They are the first parts of Rows.Key.
 func (q *Query) Identity() []relation.Column { return q.Rows.Selected().Identity() }

@@ -1,8 +1,6 @@
 package sourcebind
 
-import (
-	"leat/codecs"
-)
+import "leat/codecs"
 
 // sourceFormat resolves the format of a source. Some formats provide extra information about values (codecs.Detail),
 // such as sub-millisecond precision. sourceFormat sets q.Details if the format provides it and the sink can store it.
