@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"leat/codecs"
-	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/operators/internal/entry"
 )
@@ -19,6 +18,7 @@ import (
 type Seeder struct {
 	table *Table
 	from  []int // for each decoded column, its index in the cells of the other table
+	loose bool
 
 	walk      keyed.Walk
 	cleared   bool // Clear has walked the rows
@@ -29,10 +29,10 @@ type Seeder struct {
 const rowsSpace, summarySpace, carryoversSpace = 0, 1, 6
 
 // NewSeeder returns a Seeder for t. from has the index of each decoded column in the rows of the other table.
-// looseBefore is 0 unless that table may have loose aliases, see loosealiases.go. It is then later than all its rows.
-func (t *Table) NewSeeder(from []int, looseBefore dataflow.Time) *Seeder {
-	t.truncations, t.omissions, t.looseBefore = nil, nil, looseBefore
-	return &Seeder{table: t, from: from}
+// loose says that these rows may have loose aliases, see loosealiases.go.
+func (t *Table) NewSeeder(from []int, loose bool) *Seeder {
+	t.truncations, t.omissions, t.looseBefore = nil, nil, 0
+	return &Seeder{table: t, from: from, loose: loose}
 }
 
 // Clear deletes some of what an interrupted Seeder has left, and reports whether that was all.
@@ -79,7 +79,8 @@ func (s *Seeder) addSummary(key string, value []byte) {
 	}
 	r := entry.Reader{Src: value}
 	for _, count := range t.counts(nil) {
-		if n := r.Uvarint(); count == &t.passes { // the others follow from the rows
+		n := r.Uvarint()
+		if count == &t.passes { // the others follow from the rows
 			t.passes = n
 		}
 	}
@@ -101,6 +102,9 @@ func (s *Seeder) addRow(key []byte, v version) (err error) {
 			}
 			v.alias = t.aliasFor(&record{key: t.reader.withDigits(t.reader.keys.Read(written))})
 		}
+	}
+	if s.loose && len(v.alias) > 0 {
+		t.looseBefore = max(t.looseBefore, v.place.t+1)
 	}
 	old, _ := t.lookup(key)
 	t.put(key, &old, v)

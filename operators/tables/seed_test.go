@@ -12,9 +12,9 @@ import (
 )
 
 // seed gives the table the rows that add passes to a Seeder.
-func (r *run) seed(from []int, looseBefore dataflow.Time, add func(*Seeder) error) {
+func (r *run) seed(from []int, loose bool, add func(*Seeder) error) {
 	r.t.Helper()
-	s := r.NewSeeder(from, looseBefore)
+	s := r.NewSeeder(from, loose)
 	repeat := func(step func() (bool, error)) {
 		for done := false; !done; {
 			var err error
@@ -53,9 +53,9 @@ func addRows(alias string, ids ...string) func(*Seeder) error {
 func TestSeedAgain(t *testing.T) {
 	t.Parallel()
 	r := newKeyedRun(t)
-	r.seed([]int{1}, 0, addRows("", "a", "b"))
+	r.seed([]int{1}, false, addRows("", "a", "b"))
 	r.rig.Commit(true)
-	r.seed([]int{1}, 0, func(s *Seeder) error {
+	r.seed([]int{1}, false, func(s *Seeder) error {
 		if err := addRows("", "b", "c", "d")(s); err != nil {
 			return err
 		}
@@ -71,7 +71,7 @@ func TestSeedAgain(t *testing.T) {
 func TestSeedFromTheStateLog(t *testing.T) {
 	t.Parallel()
 	r := newKeyedRun(t)
-	r.seed([]int{0}, 0, func(s *Seeder) (err error) {
+	r.seed([]int{0}, false, func(s *Seeder) (err error) {
 		for offset, id := range []string{"truncated", "a", "b"} {
 			cells := entry.AppendValue(entry.AppendValue(nil, codecs.StringValue(id)), codecs.NullValue())
 			value := entry.AppendSized(appendPlace(nil, place{t: 1, offset: int64(2 * offset)}), cells)
@@ -91,7 +91,7 @@ func TestSeedFromTheStateLog(t *testing.T) {
 func TestSeededPlaceholder(t *testing.T) {
 	t.Parallel()
 	r := newKeyedRun(t)
-	r.seed([]int{0}, 0, func(s *Seeder) error {
+	r.seed([]int{0}, false, func(s *Seeder) error {
 		id := codecs.StringValue("__debezium_unavailable_value")
 		value := entry.AppendSized(appendPlace(nil, place{t: 1}), entry.AppendValue(nil, id))
 		return s.AddLogged(dataflow.StateEntry{Key: codecs.AppendKey([]byte{rowEntry}, id), Value: value})
@@ -115,7 +115,7 @@ func TestSeedWithOtherKeys(t *testing.T) {
 		Records: Records{Op: -1, Paths: []codecs.Path{codecs.MemberPath("id")}}, Keys: []int{1}, Width: 2,
 		Computed: []operators.Computed{{Column: 1, Expr: lowered{}}},
 	})
-	r.seed([]int{1}, 0, addRows("", "Ab", "AB", "C"))
+	r.seed([]int{1}, false, addRows("", "Ab", "AB", "C"))
 	r.want("AB", "C")
 	r.put("1", `{"id":"ab"}`, codecs.StringValue("ab"))
 	r.want("ab", "C")
@@ -127,7 +127,7 @@ func TestLooseAlias(t *testing.T) {
 	const key = `{"n":0.12345678901234567890123}`
 	r := newKeyedRun(t)
 	loose := r.reader.keys.Read([]byte(key)).AppendValueName(nil)
-	r.seed([]int{1}, 2, addRows(string(loose), "a"))
+	r.seed([]int{1}, true, addRows(string(loose), "a"))
 	r.want("a")
 	r.rig.Resume(statetest.Origins()[0])
 	r.put(key, "")

@@ -42,7 +42,8 @@ const (
 func splitEntry(e dataflow.StateEntry) (kind byte, name, value []byte, _ error) {
 	if note, is := bytes.CutPrefix(e.Key, []byte(notePrefix)); is && e.Deleted {
 		r := entry.Reader{Src: note}
-		if kind, name = r.Byte(), r.Sized(); r.Bad || kind == rowEntry {
+		kind, name = r.Byte(), r.Sized()
+		if r.Bad || kind == rowEntry {
 			return 0, nil, nil, entry.ErrDamaged
 		}
 		return kind, name, r.Src, nil
@@ -147,7 +148,8 @@ func (s *Seeder) AddLogged(e dataflow.StateEntry) error {
 	}
 	r := entry.Reader{Src: value}
 	v := version{place: readPlace(&r), cells: r.Sized()}
-	if v.readSections(&r); r.Bad {
+	v.readSections(&r)
+	if r.Bad {
 		return entry.ErrDamaged
 	}
 	s.table.upgrade(name, &v)

@@ -75,12 +75,8 @@ func (j *Job) seed(ctx context.Context) (err error) {
 		if err != nil {
 			return fault.New(fault.Unprocessable, "state_incompatible", "the rows of the earlier version %v", err)
 		}
-		var looseBefore dataflow.Time
-		if seed.LooseNames {
-			looseBefore = dataflow.Time(j.clock.Now().UnixMilli())
-		}
 		first := slices.IndexFunc(j.flow.lanes, func(l *lane) bool { return l.Input == seed.Source })
-		s.seeders = append(s.seeders, j.flow.built.Tables[first].NewSeeder(cells, looseBefore))
+		s.seeders = append(s.seeders, j.flow.built.Tables[first].NewSeeder(cells, seed.LooseNames))
 	}
 	if err := s.repeat(ctx, (*tables.Seeder).Clear); err != nil {
 		return err
