@@ -22,7 +22,6 @@ import (
 	"leat/queries/querytest/fakebus"
 	"leat/queries/querytest/fetchtest"
 	"leat/queries/results"
-	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
 )
@@ -75,15 +74,6 @@ func catalogueOf(c *manage.ManagerConfig) *catalogue.Catalogue {
 
 // newest returns the version of q that is being built, or else the current one.
 func newest(q *catalogue.Query) *catalogue.Query { return cmp.Or(q.Rebuild, q) }
-
-// asWriter returns the description of version v that its readers get.
-func (m *managed) asWriter(v *catalogue.Query) (spec.Writer, error) {
-	p, err := m.catalogue.Compile(m.t.Context(), v)
-	if err != nil {
-		return spec.Writer{}, err
-	}
-	return p.AsWriter(), nil
-}
 
 // firstFailure returns the reason in the first dead letter of query "q".
 func (m *managed) firstFailure() string {
