@@ -221,6 +221,32 @@ func TestUpgradeOfReaders(t *testing.T) {
 	}
 }
 
+// TestUpgradeOfAReaderWithoutACut: a handover ends although a reader with a second input has yet to read the last
+// results, and the halted writer never reaches the present end of its topic.
+func TestUpgradeOfAReaderWithoutACut(t *testing.T) {
+	t.Parallel()
+	for _, isTrimmed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			const reader = `"join":{"left":{"query":"w"},"right":{"topic":"in","table":{"key":"id"}},"on":[["k","k"]]},` +
+				`"aggregate":{"total":"sum(left.n)"}` + toOut
+			fallBehind := func(m *managed) {
+				m.must(m.Changes.Pause)
+				querytest.Append(t, m.bus, 0, `{"id":1,"k":"a","v":2}`)
+				settle()
+			}
+			r := withOldQueries(t, isTrimmed, fallBehind, named("w", overTable), named("q", reader))
+			r.alter(func(e *catalogue.Entry, _ *catalogue.IDs) { e.Paused = false })
+			querytest.Append(t, r.bus, 0, `{"id":2,"k":"b","v":100}`)
+			m := r.start()
+			defer m.stop()
+			time.Sleep(time.Minute)
+			m.wantSettled()
+			m.wantTable("q", `{"total":306}`)
+			m.wantRowsOnce(`{"total":22}`, `{"total":36}`, `{"total":306}`)
+		})
+	}
+}
+
 // TestPausedQueryIsUpgraded: it stays paused, and reads no further record.
 func TestPausedQueryIsUpgraded(t *testing.T) {
 	t.Parallel()

@@ -108,6 +108,9 @@ func (w Wait) HoldsResults() bool { return w.Reason != waitSink }
 // IsForPartition reports whether a partition without new records is the reason.
 func (w Wait) IsForPartition() bool { return w.Reason == waitPartition }
 
+// IsForSource reports whether a source or another query is the reason.
+func (w Wait) IsForSource() bool { return w.Reason == waitSource }
+
 // NoRows explains why a query has no next row, and names the change that helps. Unlike a Report, it needs nothing from
 // the node that runs the query, and does not wait to see whether a condition lasts: a reader has asked.
 func NoRows(p *Progress) Wait {

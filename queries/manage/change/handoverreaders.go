@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/log"
+	"leat/queries/engine/monitor"
 	"leat/queries/manage/status"
 	"leat/queries/output"
 	"leat/queries/results/sweep"
@@ -22,6 +23,9 @@ import (
 //     too. Their jobs cannot start afterwards, so they could not complete an output that a crash has interrupted.
 //  2. The end of these results corresponds to the end of the backfill in the new ones. So the new version of a reader
 //     takes over there, see engine.Predecessor.Backfills.
+//
+// A reader with a second input may find no cut that has the last results, because the halted query reaches no further
+// moment. If none of its rows is final, it halts before these results, and its difference has what follows from them.
 //
 // A dependent that cannot take these steps gets a plain rebuild, and so do the queries that depend on it. If that would
 // repeat rows in a sink, the change is refused, or waits if it has already begun.
@@ -245,7 +249,11 @@ func (rb *rebuilder) haltReaders(ctx context.Context, q *catalogue.Query) (bool,
 		if err != nil {
 			return false, err
 		}
-		finished = finished && hasFinishedResults(r, &saved, q, results.Next)
+		if finished && !hasFinishedResults(r, &saved, q, results.Next) {
+			if finished, err = rb.haltsEarly(ctx, r, &saved, q.Rebuild.Handover); err != nil {
+				return false, err
+			}
+		}
 		halted = halted && (saved.Halted || saved.Completed)
 	}
 	if h := *q.Rebuild.Handover; h.HaltReaders != finished {
@@ -253,6 +261,27 @@ func (rb *rebuilder) haltReaders(ctx context.Context, q *catalogue.Query) (bool,
 		return false, rb.putHandover(ctx, q, &h)
 	}
 	return finished && halted, nil
+}
+
+// haltsEarly reports whether the reader r, whose checkpoint is saved, halts without the last results of its writer.
+func (rb *rebuilder) haltsEarly(
+	ctx context.Context, r *catalogue.Query, saved *checkpoint.Checkpoint, h *catalogue.Handover,
+) (bool, error) {
+	if r.Unreadable != nil || len(r.Parsed.Topics()) == 1 || r.AwaitsTakeover(saved) || saved.IsWithinOutput() {
+		return false, nil
+	}
+	if !h.HaltReaders { // a halted job reports no wait
+		s, err := rb.statuses.StatusOf(r, true)
+		if err != nil || !slices.ContainsFunc(s.Waiting, monitor.Wait.IsForSource) {
+			return false, err
+		}
+	}
+	p, err := rb.catalogue.Compile(ctx, r)
+	if err != nil {
+		return false, retryableOnly(err)
+	}
+	waits, _ := p.Waits()
+	return p.Changes && !waits, nil
 }
 
 // hasFinishedResults reports whether r, whose checkpoint is saved, has emitted the changes that follow from the results
