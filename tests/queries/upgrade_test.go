@@ -18,6 +18,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/manage"
 	"leat/queries/manage/change"
+	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
@@ -200,6 +201,49 @@ func TestStoppedQueryIsReplacedWithConsent(t *testing.T) {
 		}
 		m.replace(loss.WithConsent(t.Context(), true), text)
 		m.wantTable("q", `{"k":"a","n":300}`)
+	})
+}
+
+// TestPutDropsInheritedValues: a plain PUT gives the rows of a fresh run if it can, although an edit would suit its spec.
+func TestPutDropsInheritedValues(t *testing.T) {
+	t.Parallel()
+	for isTrimmed, want := range map[bool]string{false: `{"k":"b","n":30}`, true: `{"k":"b","n":20}`} {
+		synctest.Test(t, func(t *testing.T) {
+			members := overStream + `,"filter":"k = 'b'"`
+			r := withOldQueries(t, isTrimmed, nil, named("q", members))
+			r.alter(func(e *catalogue.Entry, _ *catalogue.IDs) {
+				e.Stamp = catalogue.NewStamp(plan.Semantics{})
+				e.Inherited = "of a reason"
+			})
+			m := r.start()
+			defer m.stop()
+			m.changeTo(change.Cheapest, named("q", members+`,"results":{"ttl":"7d"}`))
+			m.wantTable("q", want)
+		})
+	}
+}
+
+// TestAdviceForAnInvalidSpec: a stopped query whose spec is refused names the call that takes a corrected one.
+func TestAdviceForAnInvalidSpec(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		text := named("q", overStream)
+		r := withOldQueries(t, false, nil, text)
+		r.alter(func(e *catalogue.Entry, _ *catalogue.IDs) {
+			e.Spec = []byte(strings.Replace(string(e.Spec), presentRule, "v * 'x'", 1))
+		})
+		m := r.start()
+		defer m.stop()
+		settle()
+		if s := m.status("q"); !strings.Contains(s.Error, "`PUT /queries/q` (body: the new spec)") {
+			t.Errorf("the status is %+v", s)
+		}
+		_, err := m.Changes.Change(t.Context(), change.ByEdit, []byte(text))
+		if fault.CodeOf(err) != "state_incompatible" {
+			t.Errorf("an edit with a valid spec: %v", err)
+		}
+		m.changeTo(change.Cheapest, text)
+		m.wantTable("q", `{"k":"a","n":3}`, `{"k":"b","n":30}`)
 	})
 }
 

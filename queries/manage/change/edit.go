@@ -125,7 +125,10 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 			howto.ReplaceWithSpec.For(q.Name), howto.RebuildWithSpec.For(q.Name))
 	}
 	old, err := s.catalogue.Compile(ctx, q)
-	if err != nil {
+	if isRefusal(err) && q.Stop != nil { // the error would point into the new spec
+		return fault.New(fault.Conflict, codeIncompatible, "the state cannot be kept, because the stored spec is no "+
+			"longer valid: use %s", howto.ChangeWithSpec.For(q.Name))
+	} else if err != nil {
 		return err
 	}
 	names := s.compiler.editNames(ctx, q, old, text)

@@ -29,7 +29,9 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte, isValid bool) (e 
 		return e, false, err
 	}
 	// A paused query would write its groups again only when it is resumed, but it can be replaced at once.
-	if q.Paused && edited.RewriteEdit > q.RewriteEdit && !c.change.FromNow && isValid && c.replacesWithoutLoss(q, text) {
+	// Inherited values are not those of a fresh run.
+	prefersReplace := q.Paused && edited.RewriteEdit > q.RewriteEdit || q.Inherited != ""
+	if prefersReplace && !c.change.FromNow && isValid && c.replacesWithoutLoss(q, text) {
 		return e, false, nil
 	}
 	if !c.dryRun {

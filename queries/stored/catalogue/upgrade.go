@@ -24,9 +24,9 @@ func (q *Query) StopError() error {
 	if q.Stop == nil || q.Stop.Resumes != q.Resumes {
 		return nil
 	}
-	return fault.New(fault.Conflict, "state_incompatible", "query %q cannot continue after the upgrade, because %s: "+
-		"correct its spec, or compute it again with %s and %s", q.Name, q.Stop.Reason, howto.ReplaceQuery.For(q.Name),
-		howto.AllowLoss)
+	return fault.New(fault.Conflict, "state_incompatible", "query %q cannot continue after the upgrade, because %s; "+
+		"correct an invalid spec with %s, or compute a valid one again with %s and %s", q.Name, q.Stop.Reason,
+		howto.ChangeWithSpec.For(q.Name), howto.ReplaceQuery.For(q.Name), howto.AllowLoss)
 }
 
 // UpgradeWarning says what an upgrade of the program means for the rows of q, or returns "".
