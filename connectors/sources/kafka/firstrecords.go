@@ -9,8 +9,9 @@ import (
 	"leat/queries/spec/sqltable"
 )
 
-// sampleTime limits AwaitSample. After it, columns are inferred from the records that have arrived.
-const sampleTime = 10 * time.Second
+// sampleTime limits AwaitSample, and with it the request that creates a source. After it, columns are inferred from the
+// records that have arrived.
+const sampleTime = 3 * time.Second
 
 // AwaitSample waits until each mirror has enough records to infer its columns from, or all that Kafka has. These also
 // bring the schemas that the topic's own subject lacks.
