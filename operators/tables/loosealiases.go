@@ -2,9 +2,9 @@ package tables
 
 import "bytes"
 
-// Releases up to 0.6 named the key of a record by its decoded value alone, with long numbers rounded. A row that has
-// been seeded from such a table may have that loose name as its alias. The present name cannot be derived from it,
-// because the key itself is not stored. So the alias is converted when the next record of that key is read.
+// Releases up to 0.6 named the key of a record by its decoded value alone, with long numbers rounded. A row that
+// stems from such a table may have that loose name as its alias. The present name cannot be derived from it, because
+// the key itself is not stored. So the alias is converted when the next record of that key is read.
 
 // convertAlias gives the rows that have the loose name of a record's key its present name.
 func (t *Table) convertAlias(r *record) {

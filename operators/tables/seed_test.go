@@ -133,3 +133,18 @@ func TestLooseAlias(t *testing.T) {
 	r.put(key, "")
 	r.want()
 }
+
+// TestLooseAliasOfAContinuedTable: the same holds for a table that keeps its own rows, given Config.LooseBefore.
+func TestLooseAliasOfAContinuedTable(t *testing.T) {
+	t.Parallel()
+	const key = `{"n":0.12345678901234567890123}`
+	r := newKeyedRun(t)
+	r.seed([]int{1}, false, addRows(string(r.reader.keys.Read([]byte(key)).AppendValueName(nil)), "a"))
+	r.want("a")
+	r.LooseBefore = 2
+	if err := r.Open(); err != nil {
+		t.Fatal(err)
+	}
+	r.put(key, "")
+	r.want()
+}

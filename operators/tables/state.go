@@ -84,6 +84,7 @@ func (t *Table) Open() error {
 			t.readSummary(key, value)
 		}
 	}
+	t.looseBefore = max(t.looseBefore, t.LooseBefore)
 	t.Flush() // what Restore has left in memory
 	return nil
 }

@@ -36,6 +36,8 @@ type Config struct {
 	KeyValue func(part int, written codecs.Value) codecs.Value
 	// Withdrawable asks for a warning about records that seem to withdraw the rows of another query.
 	Withdrawable bool
+	// LooseBefore is later than the stored rows that may have loose aliases, see loosealiases.go. It is 0 if none has.
+	LooseBefore dataflow.Time
 	// Partitions is the number of source partitions, which share the rows. Those of this table begin with First.
 	Partitions, First int
 }

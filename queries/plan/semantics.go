@@ -44,6 +44,8 @@ type Semantics struct {
 	KeySchemas []string
 	// KeySubjects determines, by topic, which key schemas are trusted. It is ignored if KeySchemas is nil.
 	KeySubjects map[string]recordkey.Subjects
+	// LooseKeysBefore is passed on as tables.Config.LooseBefore, in ms since the epoch.
+	LooseKeysBefore int64
 }
 
 // Semantics returns what a version that starts with this plan stores, so that its later plans have the same state.

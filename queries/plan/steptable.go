@@ -69,6 +69,7 @@ func (t *table) build(b *builder) error {
 		Records: b.stage.records(t.number), FromRecordKey: t.readsOnlyRecordKey(b.stage.sources[t.number]),
 		Width: len(from.Paths) + len(from.Meta) + len(t.computed), // later steps add the other columns
 	}
+	c.LooseBefore = dataflow.Time(b.stage.names.LooseKeysBefore)
 	c.KeyPaths, c.Names = from.pathsAt(c.Keys), from.columnTexts(c.Width)
 	if d := from.SQLTable; d != nil && d.CanonicalKeys { // the record keys have the canonical spelling
 		c.KeyPaths = from.pathsAt(b.layout.all(t.keys))

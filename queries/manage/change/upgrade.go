@@ -180,6 +180,9 @@ func (u *upgrade) keepState(p *plan.Plan, inherited string) error {
 			return err
 		}
 		s.KeySubjects = present.KeySubjects
+		if !p.StateExpires() {
+			s.LooseKeysBefore = u.clock.Now().UnixMilli()
+		}
 	}
 	u.entry.Stamp = catalogue.NewStamp(s)
 	u.entry.Inherited = inherited

@@ -34,7 +34,7 @@ func (q *Query) StoredTable(p *plan.Plan, from int) (plan.Seed, error) {
 
 // hasLooseNames reports whether stored rows may stem from release 0.6 or earlier, see plan.Seed.LooseNames. Any other
 // alias must not be converted, because it may equal the loose name of another key.
-func (v *Version) hasLooseNames() bool { return !v.DecodedRecords || v.Inherited != "" }
+func (v *Version) hasLooseNames() bool { return !v.DecodedRecords || v.LooseKeysBefore != 0 }
 
 // HasRawValues reports whether the stored rows of a table have Debezium's values as they were sent, such as days for a
 // date. Releases up to 0.3 converted only decimals.

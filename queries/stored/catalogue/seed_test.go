@@ -12,7 +12,7 @@ func TestLooseNames(t *testing.T) {
 		`{"exact_keys":true}`:       true,
 		`{"records_after_06":true}`: false,
 		`{"exact_keys":true,"records_after_06":true,"sql":{"planner":3}}`: false,
-		`{"revision":1,"records_after_06":true,"inherited":"why"}`:        true,
+		`{"revision":1,"records_after_06":true,"loose_keys_before":1}`:    true,
 	} {
 		var v Version
 		if err := json.Unmarshal([]byte(stored), &v); err != nil {

@@ -21,6 +21,8 @@ type Stamp struct {
 	KeySchemas    []string                      `json:"key_schemas,omitempty"`
 	KeySubjects   map[string]recordkey.Subjects `json:"key_subjects,omitempty"`
 	PlainProtobuf bool                          `json:"plain_protobuf,omitempty"`
+	// LooseKeysBefore is the time at which a version of release 0.6 or earlier has been continued with its tables.
+	LooseKeysBefore int64 `json:"loose_keys_before,omitempty"`
 	Markers
 }
 
@@ -52,7 +54,7 @@ func StampOf(ctx context.Context, p *plan.Plan) (Stamp, error) {
 func NewStamp(s plan.Semantics) Stamp {
 	return Stamp{
 		PlanRevision: plan.Revision, Choices: s.Choices, KeySchemas: s.KeySchemas, KeySubjects: s.KeySubjects,
-		PlainProtobuf: s.PlainProtobuf,
+		PlainProtobuf: s.PlainProtobuf, LooseKeysBefore: s.LooseKeysBefore,
 		Markers: Markers{
 			Sessions: 1, Release: "0.4", PushesFilters: !s.Choices.KeepsFilters, ExactKeys: true,
 			ArrivalJoins: !s.Choices.OrderedJoins, DecodedRecords: true,
@@ -64,7 +66,7 @@ func NewStamp(s plan.Semantics) Stamp {
 func (v *Version) decodeStamp() (revision int, s plan.Semantics) {
 	s = plan.Semantics{
 		Choices: v.Choices, KeySchemas: append([]string{}, v.KeySchemas...), KeySubjects: v.KeySubjects,
-		PlainProtobuf: v.PlainProtobuf,
+		PlainProtobuf: v.PlainProtobuf, LooseKeysBefore: v.LooseKeysBefore,
 	}
 	if revision = v.PlanRevision; revision == 0 {
 		planner := lastPlanner
