@@ -80,7 +80,7 @@ var releases = map[string][]scenario{
 			{name: "false_key_joined", input: names, stops: true, members: strings.TrimSuffix(counts, "},") + `,"s":{` +
 				replacesID + `}},"join":{"left":{"query":"s"},"right":{"query":"counts"},"on":[["x","id"]]},` +
 				`"select":{"id":"left.id","v":"left.v","n":"right.n"}`},
-			{name: "false_sink_key", input: names, stops: true,
+			{name: "false_sink_key", input: names,
 				members:   `"with":{"s":{` + replacesID + `}},"source":{"query":"s"},"sink":{"kv":"@","key":"id"}`,
 				corrected: `"source":` + table + `,"select":{"id":"id","v":"v","x":"x"},"sink":{"kv":"@","key":"id"}`},
 			{name: "null_keys", input: nullGroups, members: `"join":{"type":"full","on":[["g","g"]],` +

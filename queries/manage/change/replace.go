@@ -3,6 +3,7 @@ package change
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
@@ -149,7 +150,7 @@ func (s *Service) planHandover(
 	if err := storedRefusal(q, built, next); err != nil && !loss.Allowed(ctx) {
 		return nil, nil, nil, err
 	}
-	old, err := s.catalogue.Compile(ctx, q)
+	old, err := s.planOfState(ctx, q)
 	if fault.Retryable(err) {
 		return nil, nil, nil, err
 	} else if err != nil { // the query can no longer run, but its checkpoint says where it has stopped
@@ -239,6 +240,20 @@ func (s *Service) planSeeds(
 func (s *Service) withoutSeeded(warnings spec.Warnings, h *catalogue.Handover, next *plan.Plan) spec.Warnings {
 	seeded := h.Seeds.MissingBeginnings(next, s.topics)
 	return slices.DeleteFunc(warnings, func(text string) bool { return slices.Contains(seeded, text) })
+}
+
+// planOfState returns the plan of q. If an upgrade has made the sink of q invalid, it is the plan without that sink,
+// which has the same tables.
+func (s *Service) planOfState(ctx context.Context, q *catalogue.Query) (*plan.Plan, error) {
+	p, err := s.catalogue.Compile(ctx, q)
+	var members map[string]json.RawMessage
+	if !isRefusal(err) || !q.NeedsUpgrade() || json.Unmarshal(q.Spec, &members) != nil {
+		return p, err
+	}
+	delete(members, "sink")
+	v := q.Version
+	v.Spec, v.Formats = bus.EncodeDoc(members), q.SourceFormats()
+	return s.catalogue.Compile(ctx, q.WithVersion(v, q.Role))
 }
 
 func readsSourceTables(p *plan.Plan) bool {
