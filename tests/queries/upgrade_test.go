@@ -425,3 +425,27 @@ func TestFilesContinueAfterRestoreAndUpgrade(t *testing.T) {
 		m.wantSinkWarning("q", "")
 	})
 }
+
+// TestUnparsableQueryLosesNothingUnasked: correcting a spec that cannot be parsed needs consent if records are gone.
+func TestUnparsableQueryLosesNothingUnasked(t *testing.T) {
+	t.Parallel()
+	for _, isTrimmed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			text := named("q", overStream)
+			r := withOldQueries(t, isTrimmed, nil, text)
+			r.alter(func(e *catalogue.Entry, _ *catalogue.IDs) {
+				e.Spec = []byte(strings.Replace(string(e.Spec), presentRule, "v *", 1))
+			})
+			m := r.start()
+			defer m.stop()
+			settle()
+			_, err := m.Changes.Change(t.Context(), change.Cheapest, []byte(text))
+			if isTrimmed && fault.CodeOf(err) != "rows_lost" || !isTrimmed && err != nil {
+				t.Fatalf("trimmed: %t, got %v", isTrimmed, err)
+			}
+			if !isTrimmed {
+				m.wantTable("q", `{"k":"a","n":3}`, `{"k":"b","n":30}`)
+			}
+		})
+	}
+}

@@ -145,12 +145,15 @@ func (l Losses) MissingRecords(q *catalogue.Query) string {
 func (l Losses) of(
 	q, next *catalogue.Query, erased string, rerun []string, seeds ...plan.Seed,
 ) (records Loss, repeats string) {
-	if q.Unreadable != nil || next.Unreadable != nil {
+	if next.Unreadable != nil {
 		return records, ""
 	}
 	saved, _, err := checkpoint.Load(l.Docs, q.Shard, q.ID)
 	if err != nil {
 		return Uncertain(err), ""
+	}
+	if q.Unreadable != nil {
+		return l.ofUnreadable(&saved, next)
 	}
 	isKept := func(s *spec.Source) bool { return s.Topic != erased && !slices.Contains(q.Truncated, s.Topic) }
 	if !slices.ContainsFunc(q.Parsed.Topics(), isKept) {
@@ -175,6 +178,22 @@ func (l Losses) of(
 		}
 	}
 	return records, ""
+}
+
+// ofUnreadable is Losses.of for a version whose spec cannot be parsed. Its checkpoint says which topics it has read.
+func (l Losses) ofUnreadable(saved *checkpoint.Checkpoint, next *catalogue.Query) (records Loss, repeats string) {
+	for _, source := range plan.SourcesOf(next.Parsed) {
+		topic, _ := l.Topics.Topic(source.Topic)
+		for _, read := range saved.Sources {
+			if read.TopicID == topic.ID {
+				records = cmp.Or(records, l.lostOf(&source, read))
+			}
+		}
+	}
+	if next.AppendingSink() != nil && saved.Rows.Out > 0 {
+		repeats = "its sink appends rows, and may get all of them a second time"
+	}
+	return records, repeats
 }
 
 // continuesRows reports whether q has taken over from versions that have written rows, or may have.
