@@ -246,6 +246,9 @@ func (u *upgrade) replacement() (v *catalogue.Version, losses, minor string, err
 		return nil, strings.Join(f.losses.Texts(), "; "), "", f.losses.Err()
 	}
 	v.Handover.Halt, v.Handover.Upgrades = true, true
+	if slices.ContainsFunc(v.Handover.Seeds, func(s plan.Seed) bool { return q.HasRoundedCells(&p.Sources[s.Source]) }) {
+		v.Inherited = "its records are gone, and the stored rows may have rounded numbers in jsonb"
+	}
 	return v, "", strings.Join(f.minor.Texts(), "; "), nil
 }
 

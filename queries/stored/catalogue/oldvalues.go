@@ -14,7 +14,8 @@ import (
 )
 
 // OldValuesConflict says why today's rules would give wrong rows over the state of q, which needs an upgrade and has
-// the plan p. It returns "" if they can continue that state. renewed is a plan with the present types of its inputs.
+// the plan p. It returns "" if they can continue that state. renewed has the present types of its inputs, or is p if
+// the spec is not valid with them.
 func (c *Catalogue) OldValuesConflict(ctx context.Context, q *Query, p, renewed *plan.Plan) string {
 	for i, source := range q.Parsed.Topics() {
 		switch {
@@ -28,6 +29,9 @@ func (c *Catalogue) OldValuesConflict(ctx context.Context, q *Query, p, renewed 
 	}
 	if q.SQL != nil && q.SQL.Planner == 1 && renewed.SQLPins().HasTimeUnits() {
 		return "release 0.5 has taken all integer times for milliseconds"
+	}
+	if q.SQL != nil && q.SQL.Planner < plannerWithUserTypes && (renewed == p || renewed.SQLPins().HasUserTypes()) {
+		return "it has compared enums and citext as text, or its statement is no longer valid"
 	}
 	differs := func(n *relation.Node) bool { return hadOtherState(p, n) }
 	if !q.ExactKeys && (p.RanksJoinRows() || p.HasNode(differs)) {
@@ -52,8 +56,7 @@ var (
 func (q *Query) hadOtherValues(p *plan.Plan, e *expr.Expr) bool {
 	has := func(is func(plan.Source) bool) bool { return slices.ContainsFunc(p.Sources, is) }
 	if q.SQL != nil { // the numbers in jsonb were floats
-		readsJSONB := func(s plan.Source) bool { return s.SQLTable != nil && s.SQLTable.ExactPaths(s.Paths) != nil }
-		return q.SQL.Planner < lastPlanner && e.Kinds()&expr.KindOther != 0 && has(readsJSONB)
+		return e.Kinds()&expr.KindOther != 0 && has(func(s plan.Source) bool { return q.HasRoundedCells(&s) })
 	}
 	switch {
 	case q.Release != "0.4" && (e.Calls("initcap", nil) || // up to 0.3

@@ -42,10 +42,16 @@ func (q *Query) HasRawValues(table *spec.Source) bool {
 	return q.Release != "0.4" && table.Envelope != "" && table.At.Member("envelope") == nil
 }
 
-// HasRoundedKey reports whether the keys in the stored rows of a table may have rounded numbers, so that a later record
-// would miss its row. Planners before the last one read the numbers in jsonb as floats.
+// HasRoundedCells reports whether the stored rows of a source may have rounded numbers. Planners before the last one
+// read the numbers in jsonb as floats.
+func (q *Query) HasRoundedCells(s *plan.Source) bool {
+	return q.SQL != nil && q.SQL.Planner < lastPlanner && q.NeedsUpgrade() && s.SQLTable != nil &&
+		s.SQLTable.ExactPaths(s.Paths) != nil
+}
+
+// HasRoundedKey reports whether that is so for the key of a table, so that a later record would miss its row.
 func (q *Query) HasRoundedKey(table *plan.Source) bool {
-	if q.SQL == nil || table.SQLTable == nil || !q.NeedsUpgrade() || q.SQL.Planner >= lastPlanner {
+	if !q.HasRoundedCells(table) {
 		return false
 	}
 	var key []codecs.Path

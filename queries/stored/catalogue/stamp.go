@@ -40,8 +40,9 @@ type Markers struct {
 
 // Numbers of the SQL planner in sqltable.Pins.
 const (
-	plannerWithRanks = 3
-	lastPlanner      = 5
+	plannerWithRanks     = 3
+	plannerWithUserTypes = 4
+	lastPlanner          = 5
 )
 
 // StampOf returns the stamp of a version that starts with empty state and the plan p.
