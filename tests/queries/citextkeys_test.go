@@ -8,6 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/manage"
 	"leat/queries/source/store"
+	"leat/queries/stored/catalogue"
 )
 
 var staffColumns = []store.Column{
@@ -111,6 +112,30 @@ func TestSinkKeyThatIsUniqueOnlyForText(t *testing.T) {
 		s.wantError(err, "group its table by lower() of the column first")
 		s.create(from("(SELECT lower(email) AS email FROM shop.t GROUP BY 1) b ON b.email = lower(o.boss)"))
 		s.wantTable("q", `{"id":2,"email":"ada"}`)
+	})
+}
+
+// TestOldViewDoesNotContinueWithCitextAsText: a view that only planner 3 has accepted stops, although its pins compile.
+func TestOldViewDoesNotContinueWithCitextAsText(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		id := store.Column{Name: "id", Type: store.Decimal, Declared: "numeric"}
+		s := newSourceScene(t, idKey, staffColumns[0], staffColumns[1], id)
+		s.commit(`1={"email":"ada","id":1}`, `2={"email":"ben","boss":"ADA","id":2}`)
+		const view = `"sql":"SELECT o.id, b.email FROM shop.t o JOIN (SELECT DISTINCT email FROM shop.t) b ON b.email = o.boss"`
+		s.create(named("q", view))
+		settle()
+		(&upgradeRig{t: t, bus: s.bus}).alter(func(e *catalogue.Entry, _ *catalogue.IDs) {
+			e.Spec, e.StatefulNodes = []byte(named("q", view+`,"sink":{"kv":"out","key":"id"}`)), nil
+			e.PlanRevision, e.SQL.Planner = 0, 3
+			for _, table := range e.SQL.Tables {
+				table.UserTypes = nil
+			}
+		})
+		settle()
+		if got := s.status("q"); !strings.Contains(got.Error, "compared enums and citext as text") {
+			t.Errorf("the status is %+v", got)
+		}
 	})
 }
 

@@ -16,6 +16,8 @@ type scenario struct {
 	sameRows bool
 	// stops means that the query cannot be brought up to date if its records have been deleted.
 	stops bool
+	// warning is a part of a warning that the query gets only if its records have been deleted.
+	warning string
 	// keepsLast exempts the last record from the deletion, because only a record shows the types of Debezium's JSON.
 	keepsLast bool
 	// corrected has the members that replace a spec which is no longer valid. Such a query stops in both variants.
@@ -100,7 +102,7 @@ var releases = map[string][]scenario{
 	"0.5": {
 		{name: "units_table", members: fmt.Sprintf(sqlTable, seconds, hours), input: unixTimes},
 		{name: "units_stream", members: fmt.Sprintf(sqlStream, seconds, hours), input: unixTimes, stops: true},
-		{name: "digits_table", members: fmt.Sprintf(sqlTable, `"jsonb"}`, byJSON), input: longDigits},
+		{name: "digits_table", members: fmt.Sprintf(sqlTable, `"jsonb"}`, byJSON), input: longDigits, warning: "rounded"},
 		{name: "digits_stream", members: fmt.Sprintf(sqlStream, `"jsonb"}`, byJSON), input: longDigits, stops: true},
 		{name: "guard", sameRows: true, input: input{x: []string{"1", "2", "1", "3"}}, members: fmt.Sprintf(sqlTable, `"int"}`,
 			`SELECT id, v, CASE WHEN x > 1 THEN (SELECT sum(10 / (x - 1)) FROM t b WHERE b.x = a.x) END AS other FROM t a`)},

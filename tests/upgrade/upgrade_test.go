@@ -60,7 +60,10 @@ func (s *scenario) check(t *testing.T, node *nodetest.Client, old []string) {
 				t.Fatalf("correct %s: %v", q, err)
 			}
 		}
-		q.await(t, "running", want)
+		warnings := fmt.Sprint(q.await(t, "running", want).Warnings)
+		if s.warning != "" && strings.Contains(warnings, s.warning) != (q.variant == "deleted") {
+			t.Errorf("%s has the warnings %s", q, warnings)
+		}
 	}
 }
 
