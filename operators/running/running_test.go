@@ -45,6 +45,7 @@ func newStreamRun(t testing.TB, seed uint64, fns ...string) *streamRun {
 	r := rand.New(rand.NewPCG(seed, 1))
 	c := Config{TTLMs: []int64{0, 3, 12, 40}[r.IntN(4)], Aggregates: calls(someFunctions(r, seed, false)...),
 		Partitions: testSources, Changes: r.IntN(3) > 0, Starts: true}
+	r.IntN(5) // the logs of TestContinuesFromTheStateLog were recorded with this draw
 	if r.IntN(2) == 0 {
 		c.Having = oddCount{}
 	}
