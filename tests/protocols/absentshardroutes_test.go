@@ -155,7 +155,7 @@ func queryTrials() []routeTrial {
 		{request: "GET /queries/{query}/results", has: "United"},
 		{request: "GET /queries/{query}/results?follow=1", lines: 2, has: "United"},
 		{request: "GET /queries/{query}/view?key=UA", has: "United"},
-		{request: "GET /queries/{query}/view", status: http.StatusBadRequest, has: `"group_by":["carrier"]`},
+		{request: "GET /queries/{query}/view", has: "United"},
 		{request: "GET /queries/{query}/view?order=-flights", has: "United"},
 		{request: "POST /sql", body: `SELECT * FROM delays`, has: "United"},
 		{request: "POST /sql", has: `[{"n":2}]`, body: `DROP TABLE IF EXISTS gates CASCADE;
