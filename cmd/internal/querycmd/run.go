@@ -164,7 +164,9 @@ func (r fileRun) run(ctx context.Context, s *cli.Session, formatGiven bool) (err
 	if f := fault.As(err); f != nil && f.Code == filerun.CodeInvalidInput {
 		return cli.Usagef("%s", f.Message)
 	}
-	if err != nil && counts.In == 0 {
+	// How many records are processed before a read fails depends on timing, so they count only if they have left output.
+	hasOutput := counts.Out > 0 || counts.In > counts.Used+counts.Filtered
+	if err != nil && counts.In == 0 || errors.Is(err, filerun.ErrRead) && !hasOutput {
 		return err
 	}
 	if err == nil {

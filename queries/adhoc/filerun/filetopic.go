@@ -348,13 +348,16 @@ func (s fileTopics) Wait(topic string, p int32, after log.Offset) (<-chan struct
 	return f.wait(p, after)
 }
 
+// ErrRead is wrapped by the error of a run whose input cannot be read.
+var ErrRead = errors.New("read the input")
+
 // start reads the files. The first error cancels the context, as its cause. finish stops them.
 func (s fileTopics) start(ctx context.Context) (running context.Context, finish func()) {
 	running, cancel := context.WithCancelCause(ctx)
 	for name, f := range s {
 		go func() { // finish stops it but does not wait, because it may be blocked in a read of a pipe
 			if err := f.run(); err != nil {
-				cancel(fmt.Errorf("read the input of topic %q: %w", name, err))
+				cancel(fmt.Errorf("%w of topic %q: %w", ErrRead, name, err))
 			}
 		}()
 	}
