@@ -52,8 +52,10 @@ func (up *upgrader) advance(ctx context.Context, q *catalogue.Query) (pending bo
 		(q.Rebuild.Handover != nil || up.lasting[q.ID]) {
 		return false, nil // the new version is going to follow the stored one
 	}
-	if wait, err := u.awaitsOthers(); wait && up.lasting[q.ID] || err != nil {
-		return true, err
+	if up.lasting[q.ID] { // takeStep would find the same, but only after planning the query
+		if wait, err := u.awaitsOthers(); wait || err != nil {
+			return true, err
+		}
 	}
 	if err := up.topics.Barrier(ctx, q.Shard); err != nil {
 		return true, err
@@ -245,7 +247,7 @@ func (u *upgrade) replacement() (v *catalogue.Version, losses, minor string, err
 	case len(f.losses) > 0:
 		return nil, strings.Join(f.losses.Texts(), "; "), "", f.losses.Err()
 	}
-	v.Handover.Halt, v.Handover.Upgrades = true, true
+	v.Handover.Upgrades = true
 	if slices.ContainsFunc(v.Handover.Seeds, func(s plan.Seed) bool { return q.HasRoundedCells(&p.Sources[s.Source]) }) {
 		v.Inherited = "its records are gone, and the stored rows may have rounded numbers in jsonb"
 	}
