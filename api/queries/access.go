@@ -97,8 +97,7 @@ func coversQuery(grants access.Grants, t authz.Touched) bool {
 }
 
 // errUncovered returns the error for a table or a query that the token does not cover. It does not reveal what a query
-// reads or writes. If the scope read is among those that allow the call, the error names it to a token that has it
-// for other names.
+// reads or writes. The error names the scope "read" if that allows the call and the token has it for other names.
 func errUncovered(grants access.Grants, allowing access.Scope, name string, isTable bool) error {
 	lacking := access.Query
 	if allowing&access.Read != 0 && grants.Have(access.Read) {

@@ -79,8 +79,8 @@ func (c *compiler) recompileWith(
 	if newVersion.Reads, err = currentWriters(ctx, c.catalogue, q); err != nil {
 		return nil, nil, err
 	}
-	// The new version keeps the pins, and takes the best choices. But it must emit the pairs of a join when the version
-	// did from which it takes over.
+	// The new version keeps the pins, and takes the best choices. With a handover it keeps OrderedJoins, because it
+	// would otherwise miss or repeat the pairs that wait for the watermark.
 	s := q.Semantics()
 	s.Choices = plan.Choices{OrderedJoins: s.Choices.OrderedJoins && newVersion.Handover != nil}
 	newVersion.Stamp = catalogue.NewStamp(s)
