@@ -8,21 +8,6 @@ import (
 	"leat/codecs/recordkey"
 )
 
-// revisions has an entry for each fix that can change what state holds, which says whether it affects a query. The
-// first entry is revision 1. Package change brings the affected queries up to date.
-var revisions = [...]func(*Query) bool{
-	func(*Query) bool { return true }, // all queries run with the same rules
-}
-
-// Revision numbers the rules by which queries compute their state. Each version of a query stores it.
-const Revision = len(revisions)
-
-// IsAffected reports whether a revision after the given one affects q. A nil q stands for any query.
-func IsAffected(q *Query, since int) bool {
-	affects := func(is func(*Query) bool) bool { return q == nil || is(q) }
-	return slices.ContainsFunc(revisions[min(since, Revision):], affects)
-}
-
 // Choices select between layouts of state that give the same rows. The zero value has the best ones.
 type Choices struct {
 	// KeepsFilters pushes no filter below a join, so joins store all rows.

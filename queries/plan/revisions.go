@@ -1,0 +1,21 @@
+package plan
+
+import "slices"
+
+// revisions lists the fixes that can change what state holds, by the revision that has brought them. Each fix reports
+// whether it affects a query. The first entry is revision 1. Package change brings the affected queries up to date.
+var revisions = [...][]func(*Query) bool{
+	{func(*Query) bool { return true }}, // all queries run with the same rules
+	{},
+}
+
+// Revision numbers the rules by which queries compute their state. Each version of a query stores it.
+const Revision = len(revisions)
+
+// IsAffected reports whether a revision after the given one affects q. A nil q stands for any query.
+func IsAffected(q *Query, since int) bool {
+	affects := func(is func(*Query) bool) bool { return q == nil || is(q) }
+	return slices.ContainsFunc(revisions[min(since, Revision):], func(fixes []func(*Query) bool) bool {
+		return slices.ContainsFunc(fixes, affects)
+	})
+}
