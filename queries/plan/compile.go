@@ -65,10 +65,6 @@ func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings,
 	}
 	p.stored = n.StatefulNodes
 	p.keepIntegerSums()
-	if !n.masksResults && p.lacksColumnsOfArrays() {
-		n.masksResults = true
-		return n.CompileSpec(ctx, q)
-	}
 	return p, n.warnings(ctx, p, b), nil
 }
 

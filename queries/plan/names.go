@@ -90,7 +90,6 @@ type Names struct {
 	Existing bool
 
 	describesTable bool     // the query is compiled only to find the columns of a table
-	masksResults   bool     // see Plan.lacksColumnsOfArrays
 	unpacksAny     bool     // see bindProtobuf
 	fit            *sinkFit // nil unless PlainProtobuf is being chosen
 	// request is set while the columns of a table are found. It says who reads the table, and which columns.

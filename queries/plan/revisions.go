@@ -1,12 +1,18 @@
 package plan
 
-import "slices"
+import (
+	"slices"
+
+	"leat/queries/spec"
+)
 
 // revisions lists the fixes that can change what state holds, by the revision that has brought them. Each fix reports
 // whether it affects a query. The first entry is revision 1. Package change brings the affected queries up to date.
 var revisions = [...][]func(*Query) bool{
 	{func(*Query) bool { return true }}, // all queries run with the same rules
-	{},
+	{
+		masksUnnestedArrays,
+	},
 }
 
 // Revision numbers the rules by which queries compute their state. Each version of a query stores it.
@@ -18,4 +24,15 @@ func IsAffected(q *Query, since int) bool {
 	return slices.ContainsFunc(revisions[min(since, Revision):], func(fixes []func(*Query) bool) bool {
 		return slices.ContainsFunc(fixes, affects)
 	})
+}
+
+// masksUnnestedArrays reports whether q may edit an unnested element beside a wildcard. That edits its array too, which
+// takes further columns.
+func masksUnnestedArrays(q *Query) bool {
+	edits := func(s *spec.Query) bool { return s.Wildcard != nil && len(s.Select)+len(s.Wildcard.Drop) > 0 }
+	unnests := func(s *spec.Query) bool {
+		inSource := func(from spec.Source) bool { return from.At.Member("unnest") != nil }
+		return s.At.Member("unnest") != nil || slices.ContainsFunc(s.Sources, inSource)
+	}
+	return slices.ContainsFunc(q.AllStages(), edits) && slices.ContainsFunc(q.AllStages(), unnests)
 }

@@ -23,15 +23,10 @@ type extendStep struct {
 	// object is the column of the object at path of. record is a copy of it with {} in place of null. Both are -1 if no
 	// step needs the whole row, and record also if the copy would be the same.
 	object, record int
-	masksArrays    bool
-	resultEdits    map[string]relation.Expr
 }
 
 func (s *stage) layOutExtend(op relation.Extend) {
-	e := &extendStep{
-		of: op.Of.String(), ambiguous: op.Ambiguous, masks: op.Masks, object: -1, record: -1,
-		masksArrays: op.MasksArrays, resultEdits: op.ResultEdits,
-	}
+	e := &extendStep{of: op.Of.String(), ambiguous: op.Ambiguous, masks: op.Masks, object: -1, record: -1}
 	for _, o := range op.Outputs {
 		value := s.columns.expr(o.Expr)
 		column := s.columns.define(o.Column, "select "+o.Name)

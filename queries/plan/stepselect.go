@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -39,13 +38,6 @@ func (s *stage) layOutOutput(op relation.Project) {
 	case !s.passesRecords():
 		s.whole = s.record()
 		s.with = s.members(s.rows.Added())
-	}
-	for _, fields := range [][]outputField{s.selects, s.with} {
-		for i, f := range fields {
-			if column, is := f.Expr.IsField(); is && f.Name != "" {
-				fields[i].Expr = cmp.Or(s.resultEdit(f.Name, column), f.Expr)
-			}
-		}
 	}
 	if s.groups != nil || s.rows.OverTables() {
 		s.key = s.columns.all(s.rows.Selected().Key)
@@ -127,11 +119,7 @@ func (o *resultStep) build(b *builder) error {
 		project.RewriteUnmarked(p.lastMark())
 	}
 	if o.whole >= 0 {
-		var whole dataflow.Expr = dataflow.Column(b.layout.at(o.whole))
-		if edited := o.resultEdit("", o.whole); edited != nil {
-			whole = b.layout.value(edited)
-		}
-		project.Whole(o.shortenFloats(b.plan, codecs.Path{}, whole))
+		project.Whole(o.shortenFloats(b.plan, codecs.Path{}, dataflow.Column(b.layout.at(o.whole))))
 		for _, m := range o.shortenMembers(b.plan, b.layout.members(o.with)) {
 			project.With(m)
 		}

@@ -20,15 +20,7 @@ type Extend struct {
 	Ambiguous []string
 	// Masks are the fields that Outputs hide, and that no schema confirms. A record that fails their check fails.
 	Masks []masks.Mask
-	// MasksArrays means that some Outputs apply the edits of an unnested element to its array.
-	MasksArrays bool
-	// ResultEdits replace those Outputs for a query whose state has no columns for them. Each changes a member of the
-	// results, or with the name "" the record, which it reads as the input EditedValue. The types stay as they are.
-	ResultEdits map[string]Expr
 }
-
-// EditedValue is the number of an input, see Extend.ResultEdits.
-const EditedValue = -1
 
 // Dropped returns the output of an Extend that removes a member. Later expressions read it as null.
 func Dropped(name string) Output {

@@ -121,7 +121,7 @@ func TestMasksKeepTypesOfArrays(t *testing.T) {
 	})
 }
 
-// TestMasksOfStoredQueries: a query whose state has no column for the masked array goes on, and masks it too.
+// TestMasksOfStoredQueries: a query whose state has no column for the masked array is computed again, and masks it.
 func TestMasksOfStoredQueries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -133,7 +133,7 @@ func TestMasksOfStoredQueries(t *testing.T) {
 		err := m.catalogue.Alter(t.Context(), "edit", "q", func(txn *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 			e, step := q.Entry, q.StatefulNodes[0]
 			step.Columns = slices.DeleteFunc(slices.Clone(step.Columns), func(name string) bool { return name == "select l" })
-			e.StatefulNodes = append(e.StatefulNodes[:0:0], step)
+			e.StatefulNodes, e.PlanRevision = append(e.StatefulNodes[:0:0], step), 1
 			if slices.Equal(step.Columns, q.StatefulNodes[0].Columns) {
 				t.Errorf("no column for the array in %q", step.Columns)
 			}
@@ -148,6 +148,6 @@ func TestMasksOfStoredQueries(t *testing.T) {
 		m.must(m.Changes.Resume)
 		querytest.Append(t, b, 0, `{"id":1,"l":[{"p":7}]}`, `{"id":9000,"l":[{"p":8}]}`)
 		settle()
-		querytest.WantRows(t, "q", m.rowsOf("q"), `{"id":1,"l":[{"p":1}],"e":{"p":1}}`)
+		querytest.WantRows(t, "q", m.rowsOf("q"), `{"id":1,"e":{"p":1},"l":[{"p":1}]}`)
 	})
 }

@@ -58,8 +58,6 @@ type Options struct {
 	Catalog  Catalog // nil if nothing is known about records
 	// Existing is set for a stored query. An older release may have accepted what is now refused.
 	Existing bool
-	// MasksResults selects relation.Extend.ResultEdits in the last stage.
-	MasksResults bool
 	// Added reports whether an edit has added the aggregate with an index to a stage, which is "" for the query itself.
 	// Such an aggregate can be null in a window. nil means that there are none.
 	Added func(stage string, aggregate int) bool

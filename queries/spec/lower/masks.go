@@ -1,7 +1,6 @@
 package lower
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 
@@ -113,12 +112,9 @@ type maskedArray struct {
 	edits []fieldEdit
 }
 
-// bind returns the array after the edits. from reads it; if that is nil, it is a field of the scope.
-func (a *maskedArray) bind(s expr.Scope, from *expr.Expr) *expr.Expr {
-	var err error
-	if from == nil {
-		from, err = expr.Field(s, codecs.NewPath(a.array...))
-	}
+// bind returns the array after the edits.
+func (a *maskedArray) bind(s expr.Scope) *expr.Expr {
+	from, err := expr.Field(s, codecs.NewPath(a.array...))
 	if err == nil {
 		from, err = expr.Map(s, from, codecs.NewPath(a.element...), a.bindElement)
 	}
@@ -133,7 +129,7 @@ func (a *maskedArray) bindElement(s expr.Scope) (*expr.Expr, error) {
 	for _, e := range a.edits {
 		var value *expr.Expr
 		if e.array != nil {
-			value = e.array.bind(s, nil)
+			value = e.array.bind(s)
 		} else if !e.drop && err == nil {
 			value, err = expr.Parse(e.Expr, s)
 		}
@@ -150,32 +146,6 @@ func (a *maskedArray) bindElement(s expr.Scope) (*expr.Expr, error) {
 		return result, nil
 	}
 	return result.OrNullAfterFailure() // an element of another shape must not fail the rows of the others
-}
-
-// resultEdits returns relation.Extend.ResultEdits for the results of arrayEdits.
-func (b *binder) resultEdits(edits []fieldEdit) map[string]relation.Expr {
-	scope, trees := b.scope(b.rows), map[string]*expr.Expr{}
-	for _, e := range edits {
-		for member, below := range map[string][]codecs.Step{"": e.path, e.path[0].Member: e.path[1:]} {
-			object := cmp.Or(trees[member], expr.Column(relation.EditedValue, member, expr.KindAny))
-			path := codecs.NewPath(below...)
-			switch {
-			case len(below) == 0 && e.drop:
-				trees[member] = expr.Literal(codecs.NullValue())
-			case len(below) == 0:
-				trees[member] = e.array.bind(scope, object)
-			case e.drop:
-				trees[member] = object.WithExistingPart(path, nil)
-			default:
-				trees[member] = object.WithExistingPart(path, e.array.bind(scope, object.Part(path)))
-			}
-		}
-	}
-	bound := map[string]relation.Expr{}
-	for member, tree := range trees {
-		bound[member] = scope.Expr(tree, nil)
-	}
-	return bound
 }
 
 // hidingValue matches the expressions that are written to hide a value: a constant text, null, or a hash.

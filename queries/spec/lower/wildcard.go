@@ -31,12 +31,7 @@ func (b *binder) wildcard(w *spec.Wildcard) []relation.Output {
 	groups := b.editsByMember(op.Of, w)
 	given := slices.Concat(groups...)
 	op.Masks = b.checkMasks(op.Of, given)
-	arrays := b.arrayEdits(op.Of, given)
-	if b.MasksResults && q.At.Parent == nil && !q.Implicit {
-		op.ResultEdits, arrays = b.resultEdits(arrays), nil
-	}
-	op.MasksArrays = len(arrays) > 0
-	for _, e := range arrays {
+	for _, e := range b.arrayEdits(op.Of, given) {
 		if at := groupOf(groups, e); at >= 0 {
 			groups[at] = append(groups[at], e)
 		} else {
@@ -88,7 +83,7 @@ func (b *binder) newValue(scope expr.Scope, e fieldEdit) *expr.Expr {
 	case e.drop:
 		return nil
 	case e.array != nil:
-		return e.array.bind(scope, nil)
+		return e.array.bind(scope)
 	}
 	return b.parse(b.rows, scope, e.At, e.Expr)
 }

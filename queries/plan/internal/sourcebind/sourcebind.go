@@ -39,7 +39,6 @@ type Config struct {
 	Pins, SchemasOf        []string
 	PresentTypes, Existing bool
 	AllVersions            bool
-	MasksResults           bool                                   // see lower.Options
 	Added                  func(stage string, aggregate int) bool // see lower.Options
 
 	// What an existing query keeps. These fields come from plan.Semantics, which documents them.
@@ -102,9 +101,7 @@ func (b *Binding) lower() {
 	b.Reporter, b.Zones = b.parsed.Reporter(), maps.Clone(b.parsed.Zones)
 	b.topics, b.sources = b.parsed.Topics(), map[int]*topicSource{}
 	settings := expr.Settings{Rules: b.Zones}
-	options := lower.Options{
-		Settings: settings, Catalog: b, Existing: b.Existing, Added: b.Added, MasksResults: b.MasksResults,
-	}
+	options := lower.Options{Settings: settings, Catalog: b, Existing: b.Existing, Added: b.Added}
 	b.Query = b.parsed.WithTypes(options, b.Reporter)
 }
 
