@@ -20,13 +20,16 @@ import (
 
 // statefulNode describes the stateful operators that a step may have. It leaves Number unset.
 func (s *stage) statefulNode(of step) statecompat.StatefulNode {
-	n := statecompat.StatefulNode{ID: s.nodesOf(of)[0].ID}
+	n := statecompat.StatefulNode{ID: s.nodesOf(of)[0].ID, Format: statecompat.FirstFormat}
 	switch of := of.(type) {
 	case *sourceStep:
 		n.Columns = byPosition(of.layout, 0, of.decodedColumns())
 		n.Columns = append(n.Columns, of.queuedColumns()...)
 	case *joinStep:
 		n.Columns, n.Filters, n.OnArrival = s.firstColumns(), s.pushedFilters(of), of.onArrival
+		if !s.names.Choices.OrderedJoins && !s.rows.OverTables() {
+			n.Format = statecompat.MarkedRows
+		}
 	case *overStep:
 		n.Columns = s.ungroupedColumns()[:len(of.inputNames(s))+len(of.calls)]
 	case *groupStep:

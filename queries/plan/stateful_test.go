@@ -67,6 +67,8 @@ func TestStateIsFoundByID(t *testing.T) {
 		}, nil},
 		"other ID":      {func(s []statecompat.StatefulNode) []statecompat.StatefulNode { s[0].ID = "source"; return s }, nil},
 		"other columns": {func(s []statecompat.StatefulNode) []statecompat.StatefulNode { slices.Reverse(s[2].Columns); return s }, nil},
+		"other format":  {func(s []statecompat.StatefulNode) []statecompat.StatefulNode { s[2].Format++; return s }, nil},
+		"no format":     {func(s []statecompat.StatefulNode) []statecompat.StatefulNode { s[2].Format = 0; return s }, []int{10, 11, 12}},
 		"no filter":     {func(s []statecompat.StatefulNode) []statecompat.StatefulNode { s[2].Filters = nil; return s }, nil},
 	} {
 		stored := compileStateful(t, joinOfTables, nil).StatefulNodes()

@@ -23,17 +23,32 @@ type StatefulNode struct {
 	Join relation.JoinType `json:"join,omitempty"`
 	// OnArrival is set for a join that emits matches as soon as rows arrive. Such a join has a different state format.
 	OnArrival bool `json:"on_arrival,omitempty"`
+	// Format numbers the form in which the operator stores its state. Old lists lack it, and fit any form.
+	Format int `json:"format,omitempty"`
 }
+
+// The values of StatefulNode.Format. An operator that can no longer continue its earlier state gets a new one.
+const (
+	FirstFormat = 1
+	MarkedRows  = 2 // a join of streams that counts its rows without a partner
+)
 
 // fits reports whether operator n can continue with the state that oldNode has stored.
 func (n StatefulNode) fits(oldNode StatefulNode) bool {
 	return n.sameStep(oldNode) && slices.Equal(n.Columns, oldNode.Columns) && slices.Equal(n.Filters, oldNode.Filters)
 }
 
-// sameStep reports whether both operators belong to the same plan step and, if they are joins, are the same kind of
-// join.
+// sameStep reports whether both operators belong to the same plan step, have the same format and, if they are joins,
+// are the same kind of join.
 func (n StatefulNode) sameStep(other StatefulNode) bool {
-	return n.ID == other.ID && n.OnArrival == other.OnArrival && (n.Join == other.Join || n.Join == "" || other.Join == "")
+	return n.ID == other.ID && n.OnArrival == other.OnArrival && agree(n.Join, other.Join) &&
+		agree(n.Format, other.Format)
+}
+
+// agree reports whether two values are equal, or one is unknown.
+func agree[T comparable](a, b T) bool {
+	var unknown T
+	return a == b || a == unknown || b == unknown
 }
 
 // sumName matches the names that SQL generates for sum columns. They begin with the name of the function.
