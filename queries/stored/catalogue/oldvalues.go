@@ -17,24 +17,25 @@ import (
 // the plan p. It returns "" if they can continue that state. renewed has the present types of its inputs, or is p if
 // the spec is not valid with them.
 func (c *Catalogue) OldValuesConflict(ctx context.Context, q *Query, p, renewed *plan.Plan) string {
+	old := q.decodeStamp()
 	for i, source := range q.Parsed.Topics() {
 		switch {
 		case q.HasRawValues(source) && p.Sources[i].ReadsConvertedValues(ctx, c.topics):
 			return fmt.Sprintf("release 0.3 has stored the columns of %q as Debezium sent them", source.Topic)
 		case q.HasRoundedKey(&p.Sources[i]):
 			return fmt.Sprintf("release 0.5 has rounded the numbers in the keys of %q", source.Topic)
-		case q.StatefulNodes == nil && q.HasRecordKeyColumn() && p.LacksRecordKeyColumn(i):
+		case q.StatefulNodes == nil && old.keyColumn && p.LacksRecordKeyColumn(i):
 			return fmt.Sprintf("release 0.3 has stored the rows of %q with other columns", source.Topic)
 		}
 	}
-	if q.SQL != nil && q.SQL.Planner == 1 && renewed.SQLPins().HasTimeUnits() {
+	if old.noTimeUnits && renewed.SQLPins().HasTimeUnits() {
 		return "release 0.5 has taken all integer times for milliseconds"
 	}
-	if q.SQL != nil && q.SQL.Planner < plannerWithUserTypes && (renewed == p || renewed.SQLPins().HasUserTypes()) {
+	if old.noUserTypes && (renewed == p || renewed.SQLPins().HasUserTypes()) {
 		return "it has compared enums and citext as text, or its statement is no longer valid"
 	}
 	differs := func(n *relation.Node) bool { return hadOtherState(p, n) }
-	if !q.ExactKeys && (p.RanksJoinRows() || p.HasNode(differs)) {
+	if old.falseKeys && (p.RanksJoinRows() || p.HasNode(differs)) {
 		return "release 0.4 has stored its rows in another form, or under other keys"
 	}
 	for _, e := range p.KeyExpressions() {
@@ -58,24 +59,24 @@ func (q *Query) hadOtherValues(p *plan.Plan, e *expr.Expr) bool {
 	if q.SQL != nil { // the numbers in jsonb were floats
 		return e.Kinds()&expr.KindOther != 0 && has(func(s plan.Source) bool { return q.HasRoundedCells(&s) })
 	}
+	old := q.decodeStamp()
 	switch {
-	case q.Release != "0.4" && (e.Calls("initcap", nil) || // up to 0.3
+	case old.rawValues && (e.Calls("initcap", nil) ||
 		e.Calls("format_time", changedFormat.MatchString) || e.Calls("parse_time", changedParse.MatchString) ||
 		strings.Contains(e.String(), "produce_time") && has(q.HadOtherProduceTime)):
 		return true
-	case !q.ExactKeys && (e.DividesDecimals() || e.ComputesWithTimes() || // up to 0.4
-		p.Unnests && p.HasStages() && e.ConvertsChanges()):
+	case old.falseKeys && (e.DividesDecimals() || e.ComputesWithTimes() || p.Unnests && p.HasStages() && e.ConvertsChanges()):
 		return true
 	}
-	return !q.DecodedRecords && e.RestoresBytes(p.Unnests) // up to 0.6
+	return old.undecoded && e.RestoresBytes(p.Unnests)
 }
 
 // HadOtherProduceTime reports whether the bare name produce_time has changed its meaning in a source. It was null up to
 // release 0.2, and never null in release 0.3.
 func (q *Query) HadOtherProduceTime(s plan.Source) bool {
-	wasNull := q.Release == "0.2" || q.Release == "" && q.Sessions == 0
-	return q.Release != "0.4" && slices.ContainsFunc(s.Meta, func(m dataflow.MetaColumn) bool {
-		return m.Bare && (m.Of == dataflow.GivenTime || m.Of == dataflow.ProduceTime && wasNull)
+	old := q.decodeStamp()
+	return old.rawValues && slices.ContainsFunc(s.Meta, func(m dataflow.MetaColumn) bool {
+		return m.Bare && (m.Of == dataflow.GivenTime || m.Of == dataflow.ProduceTime && old.nullProduceTime)
 	})
 }
 

@@ -25,7 +25,7 @@ func (q *Query) StoredTable(p *plan.Plan, from int) (plan.Seed, error) {
 	if q.StatefulNodes == nil {
 		if q.Columns != nil && len(p.Sources) == 1 { // an edit has kept the order of the stored columns
 			s.Columns = q.Columns
-		} else if q.HasRecordKeyColumn() {
+		} else if q.decodeStamp().keyColumn {
 			s.Columns = p.WithRecordKeyColumn(from, s.Columns)
 		}
 	}
@@ -34,19 +34,18 @@ func (q *Query) StoredTable(p *plan.Plan, from int) (plan.Seed, error) {
 
 // hasLooseNames reports whether stored rows may stem from release 0.6 or earlier, see plan.Seed.LooseNames. Any other
 // alias must not be converted, because it may equal the loose name of another key.
-func (v *Version) hasLooseNames() bool { return !v.DecodedRecords || v.LooseKeysBefore != 0 }
+func (v *Version) hasLooseNames() bool { return v.decodeStamp().undecoded || v.LooseKeysBefore != 0 }
 
 // HasRawValues reports whether the stored rows of a table have Debezium's values as they were sent, such as days for a
 // date. Releases up to 0.3 converted only decimals.
 func (q *Query) HasRawValues(table *spec.Source) bool {
-	return q.Release != "0.4" && table.Envelope != "" && table.At.Member("envelope") == nil
+	return q.decodeStamp().rawValues && table.Envelope != "" && table.At.Member("envelope") == nil
 }
 
 // HasRoundedCells reports whether the stored rows of a source may have rounded numbers. Planners before the last one
 // read the numbers in jsonb as floats.
 func (q *Query) HasRoundedCells(s *plan.Source) bool {
-	return q.SQL != nil && q.SQL.Planner < lastPlanner && q.NeedsUpgrade() && s.SQLTable != nil &&
-		s.SQLTable.ExactPaths(s.Paths) != nil
+	return q.decodeStamp().roundedJSON && s.SQLTable != nil && s.SQLTable.ExactPaths(s.Paths) != nil
 }
 
 // HasRoundedKey reports whether that is so for the key of a table, so that a later record would miss its row.

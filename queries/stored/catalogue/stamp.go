@@ -8,7 +8,8 @@ import (
 	"leat/queries/spec/sqltable"
 )
 
-// Stamp is the stored form of the revision and the plan.Semantics of a version. Version.decodeStamp reads it.
+// Stamp is the stored form of the revision and the plan.Semantics of a version. Only Version.decodeStamp reads
+// its Markers.
 type Stamp struct {
 	// PlanRevision and Choices are absent in the entries of releases up to 0.8, and follow from Markers then.
 	PlanRevision int          `json:"revision,omitempty"`
@@ -63,40 +64,60 @@ func NewStamp(s plan.Semantics) Stamp {
 	}
 }
 
-// decodeStamp returns the revision of v, and the choices and pins of its plan.
-func (v *Version) decodeStamp() (revision int, s plan.Semantics) {
-	s = plan.Semantics{
+// decodedStamp is what a Stamp means.
+type decodedStamp struct {
+	revision  int
+	semantics plan.Semantics
+	oldRules  // zero unless the revision is 0
+}
+
+// oldRules says by which rules the state of revision 0 has been computed. Each field names the last release with that
+// rule. Later ones had some of them as fallbacks.
+type oldRules struct {
+	nullProduceTime bool // 0.2
+	rawValues       bool // 0.3: of Debezium, and also initcap, time patterns and produce_time
+	keyColumn       bool // 0.3: the rows of a table whose key is a single field also have key()
+	falseKeys       bool // 0.4: and also short quotients, untyped times and other forms of state
+	noTimeUnits     bool // 0.5
+	noUserTypes     bool // 0.5
+	roundedJSON     bool // 0.5
+	undecoded       bool // 0.6: keys of records, and bytes in arrays
+}
+
+func (v *Version) decodeStamp() (d decodedStamp) {
+	d.revision, d.semantics = v.PlanRevision, plan.Semantics{
 		Choices: v.Choices, KeySchemas: append([]string{}, v.KeySchemas...), KeySubjects: v.KeySubjects,
 		PlainProtobuf: v.PlainProtobuf, LooseKeysBefore: v.LooseKeysBefore,
 	}
-	if revision = v.PlanRevision; revision == 0 {
-		planner := lastPlanner
-		if v.SQL != nil {
-			planner = v.SQL.Planner
-		}
-		s.Choices = plan.Choices{
-			KeepsFilters: !v.PushesFilters, OrderedJoins: !v.ArrivalJoins, UnrankedComparisons: planner < plannerWithRanks,
-		}
-		if !v.DecodedRecords {
-			s.KeySchemas, s.PlainProtobuf = nil, true
-		} else if v.ExactKeys && planner >= lastPlanner {
-			revision = 1
-		}
+	if d.revision > 0 {
+		return d
 	}
-	return revision, s
+	planner := lastPlanner
+	if v.SQL != nil {
+		planner = v.SQL.Planner
+	}
+	d.semantics.Choices = plan.Choices{
+		KeepsFilters: !v.PushesFilters, OrderedJoins: !v.ArrivalJoins, UnrankedComparisons: planner < plannerWithRanks,
+	}
+	if !v.DecodedRecords {
+		d.semantics.KeySchemas, d.semantics.PlainProtobuf = nil, true
+	} else if v.ExactKeys && planner >= lastPlanner {
+		d.revision = 1
+		return d
+	}
+	d.oldRules = oldRules{
+		nullProduceTime: v.Release == "0.2" || v.Release == "" && v.Sessions == 0, rawValues: v.Release != "0.4",
+		keyColumn: v.Release != "0.4" || v.KeyColumn, falseKeys: !v.ExactKeys, noTimeUnits: planner == 1,
+		noUserTypes: planner < plannerWithUserTypes, roundedJSON: planner < lastPlanner, undecoded: !v.DecodedRecords,
+	}
+	return d
 }
 
 // Semantics returns what the plan of the version keeps from its creation.
-func (v *Version) Semantics() plan.Semantics {
-	_, s := v.decodeStamp()
-	return s
-}
+func (v *Version) Semantics() plan.Semantics { return v.decodeStamp().semantics }
 
 // NeedsUpgrade reports whether a fix has changed what the state of the version holds. Such a version has no job.
-func (q *Query) NeedsUpgrade() bool {
-	revision, _ := q.decodeStamp()
-	return plan.IsAffected(q.Parsed, revision)
-}
+func (q *Query) NeedsUpgrade() bool { return plan.IsAffected(q.Parsed, q.decodeStamp().revision) }
 
 // KeptSQLPins returns the pins of p, a plan that keeps the state of q. Until q has been brought up to date, they keep
 // the number of its planner, which says how that state was computed.
@@ -108,6 +129,3 @@ func (q *Query) KeptSQLPins(p *plan.Plan) *sqltable.Pins {
 	}
 	return pins
 }
-
-// HasRecordKeyColumn reports whether the stored rows of a table whose key is a single field also have key().
-func (v *Version) HasRecordKeyColumn() bool { return v.Release != "0.4" || v.KeyColumn }

@@ -37,8 +37,10 @@ func TestDecodeStamp(t *testing.T) {
 		if err := json.Unmarshal([]byte(c.stored), &v); err != nil {
 			t.Fatal(err)
 		}
-		if revision, s := v.decodeStamp(); revision != c.revision || s.Choices != c.choices {
-			t.Errorf("%s has revision %d and %+v, want %d and %+v", c.stored, revision, s.Choices, c.revision, c.choices)
+		if d := v.decodeStamp(); d.revision != c.revision || d.semantics.Choices != c.choices {
+			t.Errorf("%s has revision %d and %+v, want %d and %+v", c.stored, d.revision, d.semantics.Choices, c.revision, c.choices)
+		} else if (d.oldRules == oldRules{}) != (c.revision > 0) { // a later revision must not act on them again
+			t.Errorf("%s has the rules %+v", c.stored, d.oldRules)
 		}
 	}
 }
@@ -48,8 +50,8 @@ func TestStampSurvivesAnOlderNode(t *testing.T) {
 	t.Parallel()
 	for _, choices := range []plan.Choices{{}, {KeepsFilters: true}, {OrderedJoins: true}} {
 		v := Version{Stamp: Stamp{Markers: NewStamp(plan.Semantics{Choices: choices}).Markers}}
-		if revision, s := v.decodeStamp(); revision != 1 || s.Choices != choices {
-			t.Errorf("%+v became revision %d with %+v", choices, revision, s.Choices)
+		if d := v.decodeStamp(); d.revision != 1 || d.semantics.Choices != choices {
+			t.Errorf("%+v became revision %d with %+v", choices, d.revision, d.semantics.Choices)
 		}
 	}
 }
