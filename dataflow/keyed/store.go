@@ -103,12 +103,20 @@ func (s *Space) attach(d Disk, size Size) {
 	}
 }
 
+// SplitKey returns the space of a key that Snapshot or Rewrite has written, and the name of the entry there.
+func SplitKey(key []byte) (_ ID, name []byte, _ error) {
+	if len(key) < headBytes {
+		return ID{}, nil, errors.New("the key of an entry is too short")
+	}
+	return ID{key[1], key[2]}, key[headBytes:], nil
+}
+
 // Restore applies an entry that Snapshot or Rewrite has written. It does not count as a change.
 func (st *Store) Restore(key, value []byte, gone bool) error {
-	if len(key) < headBytes {
-		return errors.New("the key of an entry is too short")
+	id, name, err := SplitKey(key)
+	if err != nil {
+		return err
 	}
-	id, name := ID{key[1], key[2]}, key[headBytes:]
 	for _, s := range st.spaces {
 		if s.id != id {
 			continue

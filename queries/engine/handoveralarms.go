@@ -91,12 +91,13 @@ func (h *handover) firingKeys(
 	}
 	keys, reader := map[string]struct{}{}, keyedlog.Reader{Topics: h.flow.topics, ID: id}
 	space := keyed.MapID(number, pattern.StatesSpace)
-	err = reader.ReplayMap(ctx, saved.Keyed.From, p.Next, space, func(key, value []byte) {
-		if pattern.IsFiring(value) {
+	err = reader.ReplaySpaces(ctx, saved.Keyed.From, p.Next, func(of keyed.ID, key, value []byte, _ bool) error {
+		if of == space && pattern.IsFiring(value) {
 			keys[string(key)] = struct{}{}
-		} else {
+		} else if of == space {
 			delete(keys, string(key))
 		}
+		return nil
 	})
 	return keys, err
 }

@@ -132,7 +132,7 @@ func (o *Options) stateLimit(of *plan.Plan) int64 {
 // forState returns the options for package state, for the given plan.
 func (o *Options) forState(of *plan.Plan) state.Options {
 	return state.Options{
-		MemoryLimit: o.stateLimit(of), KeyedMemory: o.KeyedMemory, ReadBytes: o.ReadBytes, ChunkBytes: o.StateChunkBytes,
+		MemoryLimit: o.stateLimit(of), KeyedMemory: o.KeyedMemory, ChunkBytes: o.StateChunkBytes,
 		LogBytes: o.StateLogBytes, RewriteBytes: o.RewriteBytes,
 	}
 }

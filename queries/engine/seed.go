@@ -129,7 +129,7 @@ func (s *seeding) copyRows(ctx context.Context) error {
 		return s.pause(ctx)
 	}
 	err := state.Other{
-		Topics: j.flow.topics, ID: h.from.ID, Saved: &h.old, ReadBytes: j.options.ReadBytes,
+		Topics: j.flow.topics, ID: h.from.ID, Saved: &h.old,
 		Keyed: func(id keyed.ID, key, value []byte, deleted bool) error {
 			node, space := id.Numbers()
 			return add(node, len(key)+len(value), func(to *tables.Seeder) error {

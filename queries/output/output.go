@@ -153,6 +153,38 @@ func RecordAt(topics Reader, topic string, p int32, offset log.Offset) (log.Reco
 	return r, ok
 }
 
+// Visit calls visit for the records in a range of offsets, until it returns false or an error. The record is valid only
+// during the call. A log that ends before to is Corrupt. buf is a buffer for reuse.
+func Visit(
+	ctx context.Context, topics Reader, topic string, from, to log.Offset, buf *[]byte,
+	visit func(*log.Record) (more bool, err error),
+) error {
+	for from < to {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		frames, err := topics.Read(topic, 0, from, ReadBytes, *buf)
+		if err != nil {
+			return fmt.Errorf("read %s from offset %d: %w", topic, from, err)
+		}
+		if frames.Empty() {
+			return fault.New(fault.Corrupt, "corrupt_record", "%s ends at offset %d, before %d", topic, from, to)
+		}
+		cursor := frames.Records(from)
+		record, ok := cursor.Next()
+		for ; ok && record.Offset < to; record, ok = cursor.Next() {
+			if more, err := visit(&record); err != nil || !more {
+				return err
+			}
+		}
+		if err := cursor.Err(); err != nil {
+			return fmt.Errorf("read %s: %w", topic, err)
+		}
+		*buf, from = frames.Bytes(), frames.Next()
+	}
+	return nil
+}
+
 // Scan calls take with the values and keys of the records in a range of offsets, several at a time; first is the offset
 // of the first one. The values and keys are valid only during the call. Scan stops after maxBytes bytes, if that is not
 // 0, or at the end of the log, and returns the offset after the last record. buf is a buffer for reuse.

@@ -2,7 +2,6 @@ package keyedlog
 
 import (
 	"context"
-	"fmt"
 
 	"leat/dataflow/keyed"
 	"leat/internal/fault"
@@ -21,35 +20,7 @@ type Reader struct {
 
 // records calls visit for the records from one offset up to another, until it returns false.
 func (r *Reader) records(ctx context.Context, from, to log.Offset, visit func(*log.Record) (bool, error)) error {
-	for from < to {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		frames, err := r.Topics.Read(output.Keyed.Topic(r.ID), 0, from, output.ReadBytes, r.buf)
-		if err != nil {
-			return fmt.Errorf("read the log of the keyed state from offset %d: %w", from, err)
-		}
-		if frames.Empty() {
-			return fault.New(fault.Corrupt, "corrupt_record", "the log of the keyed state ends at offset %d, before %d",
-				from, to)
-		}
-		r.buf = frames.Bytes()
-		cursor := frames.Records(from)
-		var record log.Record
-		for ok := true; ; {
-			if record, ok = cursor.Next(); !ok || record.Offset >= to {
-				break
-			}
-			if more, err := visit(&record); err != nil || !more {
-				return err
-			}
-		}
-		if err := cursor.Err(); err != nil {
-			return fmt.Errorf("read the log of the keyed state: %w", err)
-		}
-		from = frames.Next()
-	}
-	return nil
+	return output.Visit(ctx, r.Topics, output.Keyed.Topic(r.ID), from, to, &r.buf, visit)
 }
 
 // EndBefore returns the epoch whose last record is the one before an offset. found is false if that record is an entry.
@@ -132,27 +103,16 @@ func (r *Reader) Replay(ctx context.Context, from, to log.Offset, maxBytes int64
 	return last, err
 }
 
-// ReplayMap is like Replay for the entries of one keyed.Map. apply gets the key that an entry has in that map, and an
-// empty value for a deletion.
-func (r *Reader) ReplayMap(ctx context.Context, from, to log.Offset, id keyed.ID, apply func(key, value []byte)) error {
-	return r.ReplaySpaces(ctx, from, to, func(space keyed.ID, key, value []byte, _ bool) error {
-		if space == id {
-			apply(key, value)
-		}
-		return nil
-	})
-}
-
 // ReplaySpaces is like Replay, but apply gets the space of an entry and the key that it has there.
 func (r *Reader) ReplaySpaces(ctx context.Context, from, to log.Offset,
 	apply func(space keyed.ID, key, value []byte, deleted bool) error,
 ) error {
-	const headBytes = 3 // the group, the node and the space, see package keyed
 	_, err := r.Replay(ctx, from, to, 0, func(key, value []byte, deleted bool) error {
-		if len(key) < headBytes {
-			return nil
+		space, name, err := keyed.SplitKey(key)
+		if err != nil {
+			return fault.New(fault.Corrupt, "corrupt_record", "the log of the keyed state: %w", err)
 		}
-		return apply(keyed.ID{Node: key[1], Space: key[2]}, key[headBytes:], value, deleted)
+		return apply(space, name, value, deleted)
 	})
 	return err
 }

@@ -9,7 +9,6 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/internal/epochstore"
 	"leat/queries/output"
 	"leat/queries/stored/checkpoint"
 	"leat/queries/stored/keyedlog"
@@ -18,10 +17,9 @@ import (
 // Other reads the keyed state that another version of the query has saved with a checkpoint. That version may still
 // run. If it trims its logs meanwhile, Replay fails with a retryable error.
 type Other struct {
-	Topics    bus.TopicReader
-	ID        string
-	Saved     *checkpoint.Checkpoint
-	ReadBytes int
+	Topics bus.TopicReader
+	ID     string
+	Saved  *checkpoint.Checkpoint
 	// Keyed gets the entries of the keyed log. Logged gets those of the state log, if the keyed state is still there.
 	Keyed  func(space keyed.ID, key, value []byte, deleted bool) error
 	Logged func(node int, e dataflow.StateEntry) error
@@ -48,25 +46,15 @@ func (o Other) replayStateLog(ctx context.Context) (isKeyed bool, _ error) {
 	if err != nil {
 		return false, fmt.Errorf("look at the state log: %w", err)
 	}
-	logs := &epochstore.Store{Config: epochstore.Config{ID: o.ID}, Saved: *o.Saved, StateNext: p.Next}
-	r := restorer{store: logs, topics: o.Topics, readBytes: o.ReadBytes}
-	visit := func(record *log.Record) error {
-		switch key := string(record.Key); key {
-		case epochEnd, epochBegin, spilledMark, keyedMark:
-			isKeyed = isKeyed || key == keyedMark
-			return nil
-		}
+	r := logReader{topics: o.Topics, id: o.ID}
+	err = r.replay(ctx, bus.OffsetRange{From: o.Saved.StateFrom, To: p.Next}, func(record *log.Record) error {
 		e, node, err := dataflow.DecodeState(record.Key, record.Value)
 		if err != nil {
-			return fault.New(fault.Corrupt, "corrupt_record", "state log, offset %d: %w", record.Offset, err)
+			return damaged(record, err)
 		}
 		return o.Logged(node, e)
-	}
-	err = r.findEpochs(ctx)
-	for i := 0; i < len(r.committed) && err == nil; i++ {
-		err = r.read(ctx, r.committed[i], visit)
-	}
-	return isKeyed, err
+	})
+	return r.isKeyed, err
 }
 
 func (o Other) replayKeyedLog(ctx context.Context) error {

@@ -6,6 +6,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine/internal/epochstore"
 	"leat/queries/output"
 	"leat/queries/querytest/fakebus"
@@ -45,16 +46,15 @@ func TestOnlyCommittedEntriesAreRestored(t *testing.T) {
 		if err := s.CreateLogs(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		s.Saved.StateFrom = c.from
-		r := restorer{store: s, topics: b, keyed: &Keyed{}, readBytes: 1}
-		apply := func(key, _ []byte) error {
-			got += string(key)
+		r := logReader{topics: b, id: "q1"}
+		apply := func(entry *log.Record) error {
+			got += string(entry.Key)
 			return nil
 		}
 		if err := errors.Join(b.AppendBlock(output.State.Topic("q1"), 0, records), s.FindStateEnd(t.Context())); err != nil {
 			t.Fatal(err)
 		}
-		err := r.run(t.Context(), apply)
+		err := r.replay(t.Context(), bus.OffsetRange{From: c.from, To: s.StateNext}, apply)
 		if got != c.want || c.corrupt && fault.KindOf(err) != fault.Corrupt || !c.corrupt && (err != nil || r.uncommitted != c.uncommitted) {
 			t.Errorf("%s: restored %q, with %d uncommitted bytes; error %v", c.log, got, r.uncommitted, err)
 		}

@@ -33,7 +33,6 @@ type Config struct {
 type Options struct {
 	MemoryLimit  int64 // the memory limit for all state of the query
 	KeyedMemory  int64 // the memory limit for keyed state that can spill; 0 if that state has no separate limit
-	ReadBytes    int
 	ChunkBytes   int
 	LogBytes     int64
 	RewriteBytes int64
@@ -77,13 +76,10 @@ func (s *State) Open(built *plan.Pipeline, workers *crew.Crew, o Options) {
 // Restore loads the state of the last durable checkpoint into the operators, and opens the operators. The caller must
 // first have called epochstore.Store.FindStateEnd.
 func (s *State) Restore(ctx context.Context) error {
-	e := &s.env
-	r := restorer{store: e.Logs, topics: e.Topics, keyed: &s.Keyed, readBytes: e.options.ReadBytes}
-	if err := r.run(ctx, e.graph.Restore); err != nil {
+	if err := s.restoreLogs(ctx); err != nil {
 		return err
 	}
-	s.log.resume(r.uncommitted)
-	if err := e.graph.Open(); err != nil {
+	if err := s.env.graph.Open(); err != nil {
 		return err
 	}
 	s.Limits.noteRestored()
