@@ -13,6 +13,13 @@ import (
 
 // binary encodes values of type bytes or fixed, including their logical types.
 func (e *Encoder) binary(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberError) {
+	if v.Value.Kind == codecs.String && (n.logical != uuid || len(v.Value.Str) != uuidLength) && e.readsNatively() {
+		raw, ok := latin1(v.Value.Str)
+		if !ok {
+			return nil, wrong("a character above U+00FF, but in Avro's JSON encoding each character is a byte")
+		}
+		v.Value = codecs.BytesValue(string(raw))
+	}
 	switch {
 	case n.logical == decimal && v.Value.Kind != codecs.Bytes:
 		raw, err := e.unscaled(n, v)
@@ -71,6 +78,7 @@ func (e *Encoder) unscaled(n *node, v datum.Datum) ([]byte, *codecs.MemberError)
 	}
 	if number = number.Trim(); e.rounds && number.Scale() > n.scale {
 		number = number.Round(n.scale)
+		e.seen.lose(someDigits)
 	}
 	if number.Scale() > n.scale {
 		return nil, wrong("%s has more than %d digits after the decimal point", text, n.scale)
@@ -108,8 +116,10 @@ func (e *Encoder) appendDuration(dst []byte, object datum.Node) ([]byte, *codecs
 	return dst, nil
 }
 
+const uuidLength = 36
+
 func parseUUID(text string) ([]byte, bool) {
-	if len(text) != 36 || text[8] != '-' || text[13] != '-' || text[18] != '-' || text[23] != '-' {
+	if len(text) != uuidLength || text[8] != '-' || text[13] != '-' || text[18] != '-' || text[23] != '-' {
 		return nil, false
 	}
 	raw, err := hex.DecodeString(text[:8] + text[9:13] + text[14:18] + text[19:23] + text[24:])

@@ -41,6 +41,9 @@ func (e *Encoder) record(dst []byte, n *node, object datum.Node) ([]byte, *codec
 	if unknown := e.match(values, n, object, e.ignores); unknown != datum.None {
 		return nil, n.unknown(e.row.Name(unknown))
 	}
+	if e.trials > 0 && e.ignores != nil && !e.hasShape(n, object, nil) {
+		e.seen.lose(members)
+	}
 	for i, at := range values {
 		f := &n.fields[i]
 		if at == datum.None && f.hasDefault {

@@ -18,10 +18,10 @@ import (
 // If the row lacks a member, the field has its default, or else null if it is nullable. A member that the schema does
 // not have is an error.
 //
-// For a union, the value is encoded as the branch that its codecs.Detail names, else as the branch of its kind, else as
-// the first branch to which it can be converted.
+// For a union, the value is encoded as the branch that its codecs.Detail names, else as the branch that changes it
+// least. Of equal ones, a branch of its kind comes first.
 //
-// Avro's own JSON notation, {"type": value}, is accepted too, unless the object would also be valid as a plain value.
+// Avro's own JSON encoding is accepted too, see encodenotation.go.
 //
 // Not safe for concurrent use.
 type Encoder struct {
@@ -33,6 +33,12 @@ type Encoder struct {
 	strict  bool                   // see Strict
 	ignores func(name string) bool // see IgnoreUnknown; nil = no field
 	lossy   bool                   // see HasRoundedIntegers
+
+	// The rest is about the current row.
+	native bool              // values are read in Avro's JSON encoding
+	trials int               // how many unions are trying a branch
+	seen   observed          // in the values that have been encoded
+	chosen map[choice]chosen // by the unions that had to try several branches
 }
 
 // NewEncoder returns an encoder for records of s.
@@ -77,7 +83,7 @@ func (e *Encoder) AppendJSON(dst, text []byte) ([]byte, error) {
 	row, err := e.row.Parse(text)
 	if err == nil {
 		var out []byte
-		if out, err = e.part(dst, e.root, row); err == nil {
+		if out, err = e.inNotation(dst, row); err == nil {
 			return out, nil
 		}
 	}
@@ -122,6 +128,7 @@ func (e *Encoder) part(dst []byte, n *node, at datum.Node) ([]byte, *codecs.Memb
 	case !row.IsPlain(at):
 	case n.kind == union:
 		if i := e.evidentBranch(n, at); i >= 0 {
+			e.seen.untagged = e.seen.untagged || kind > codecs.Null
 			return e.part(binary.AppendVarint(dst, int64(i)), n.branches[i], at)
 		}
 	case n.kind == double && kind == codecs.Float:
@@ -152,8 +159,8 @@ func (e *Encoder) value(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Mem
 	case intType, long:
 		return e.integer(dst, n, v)
 	case float, double:
-		e.lossy = e.lossy || IsLongInteger(v.Value)
-		return appendNumber(dst, n, v)
+		e.lossy = e.lossy || e.trials == 0 && IsLongInteger(v.Value)
+		return e.number(dst, n, v)
 	case stringType:
 		return e.text(dst, n, v)
 	case bytesType, fixed:
@@ -198,6 +205,9 @@ func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.M
 		v.Value = codecs.IntValue(whole)
 	}
 	i, ok := datum.Integer(v.Value)
+	if ok && n.logical.hasOtherUnit() && e.readsNatively() {
+		return e.integer(dst, &node{kind: n.kind}, v)
+	}
 	if !ok && n.logical.isTimeOfDay() && v.Value.Kind == codecs.String {
 		if i, ok = codecs.ParseTimeOfDay(v.Value.Str); !ok {
 			return nil, wrong(`%q is not a time of day; write one like "14:07:00", or a number of milliseconds since midnight`,
@@ -234,6 +244,9 @@ func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.M
 	}
 	if !ok || n.kind == intType && out != int64(int32(out)) {
 		return nil, wrong("%d is out of the range of %s", i, n.describe()).AsOutOfRange()
+	}
+	if e.trials > 0 && n.logical != none && v.Nanos()%n.logical.unitNanos() != 0 {
+		e.seen.lose(someDigits)
 	}
 	return binary.AppendVarint(dst, out), nil
 }
@@ -274,15 +287,11 @@ func (l logical) example() string {
 // fromMilliseconds converts a time to the unit of the logical type; ok is false if it does not fit. Finer digits are
 // taken from source, and rounded down.
 func (l logical) fromMilliseconds(ms int64, source datum.Datum) (v int64, ok bool) {
-	var factor int64
-	switch l {
-	case date:
+	if l == date {
 		return ms / datum.DayMs, ms%datum.DayMs == 0
-	case timeMicros, timestampMicros:
-		factor = 1000
-	case timestampNanos:
-		factor = 1_000_000
-	default:
+	}
+	factor := 1_000_000 / l.unitNanos()
+	if factor == 1 {
 		return ms, true
 	}
 	rest := source.Nanos() * factor / 1_000_000
@@ -294,6 +303,20 @@ func (l logical) fromMilliseconds(ms int64, source datum.Datum) (v int64, ok boo
 	return v, v/factor == ms
 }
 
+// unitNanos returns the unit of a time in a row: that of l, but at most a millisecond.
+func (l logical) unitNanos() int64 {
+	switch l {
+	case timeMicros, timestampMicros:
+		return 1000
+	case timestampNanos:
+		return 1
+	}
+	return 1_000_000
+}
+
+// hasOtherUnit reports whether l is a time that does not count milliseconds.
+func (l logical) hasOtherUnit() bool { return l == date || l.unitNanos() < 1_000_000 }
+
 // isInstant reports whether l counts from 1970.
 func (l logical) isInstant() bool {
 	return l >= date && l <= timestampNanos && !l.isTimeOfDay()
@@ -301,17 +324,24 @@ func (l logical) isInstant() bool {
 
 func (l logical) isTimeOfDay() bool { return l == timeMillis || l == timeMicros }
 
-func appendNumber(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberError) {
-	f, ok := v.RestoreFloat().Float()
+func (e *Encoder) number(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberError) {
+	v = v.RestoreFloat()
+	f, ok := v.Float()
 	if !ok {
 		return nil, misplaced(n, v)
 	}
 	if n.kind == double {
+		if e.trials > 0 && !v.Equals(f) {
+			e.seen.lose(someDigits)
+		}
 		return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f)), nil
 	}
 	single := float32(f)
 	if math.IsInf(float64(single), 0) && !math.IsInf(f, 0) {
 		return nil, wrong("%s is out of the range of float", codecs.AppendJSON(nil, v.Value))
+	}
+	if e.trials > 0 && !v.Equals(float64(single)) {
+		e.seen.lose(manyDigits)
 	}
 	return binary.LittleEndian.AppendUint32(dst, math.Float32bits(single)), nil
 }

@@ -1,7 +1,6 @@
 package avrocodec
 
 import (
-	"encoding/base64"
 	"encoding/binary"
 	"slices"
 
@@ -9,7 +8,7 @@ import (
 	"leat/codecs/internal/datum"
 )
 
-// fitness is how well a value fits a branch of a union.
+// fitness is how well the kind of a value fits a branch of a union.
 type fitness uint8
 
 const (
@@ -17,6 +16,29 @@ const (
 	convertible
 	exact
 )
+
+// loss is what a value loses in a branch of a union. Less is better.
+type loss uint8
+
+const (
+	someDigits loss = iota + 1
+	manyDigits      // in a float
+	members         // see IgnoreUnknown
+)
+
+// choice is a value of the row in a union.
+type choice struct {
+	union  *node
+	at     datum.Node
+	native bool
+}
+
+// chosen is the result of Encoder.choose. Remembering it keeps the time for nested unions from growing exponentially.
+type chosen struct {
+	branch int
+	tagged bool
+	err    *codecs.MemberError
+}
 
 // evidentBranch returns the index of the only branch that a value without a detail can have, in a union of null and one
 // other type. If the value does not fit this branch, the error is that of the union too. In all other cases, it returns
@@ -40,44 +62,113 @@ func (e *Encoder) evidentBranch(n *node, at datum.Node) int {
 	return 1 - absent
 }
 
-// union encodes v as the branch that it fits best. If several fit equally well, it uses the first one.
+// union encodes v as the branch that it fits best.
 func (e *Encoder) union(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberError) {
 	if v.Detail != 0 && slices.ContainsFunc(n.branches, (*node).isFloat) {
 		v = v.RestoreFloat()
 	}
-	if i := n.branchOf(v.Detail); i >= 0 && e.fit(n.branches[i], v) != unfit {
-		return e.value(binary.AppendVarint(dst, int64(i)), n.branches[i], v)
+	key := choice{n, v.Node, e.native}
+	c, known := e.chosen[key]
+	if !known {
+		c = e.choose(dst, n, v)
 	}
-	best, how := -1, unfit
-	for i := 0; i < len(n.branches) && how != exact; i++ {
-		if f := e.fit(n.branches[i], v); f > how {
-			best, how = i, f
+	if !known && e.trials > 0 && (v.Value.Kind == codecs.Object || v.Value.Kind == codecs.Array) {
+		if e.chosen == nil {
+			e.chosen = map[choice]chosen{}
+		}
+		e.chosen[key] = c
+	}
+	switch {
+	case c.err != nil:
+		return nil, new(*c.err) // the callers add to its path
+	case c.tagged:
+		return e.tagged(binary.AppendVarint(dst, int64(c.branch)), n.branches[c.branch], v.Node)
+	}
+	e.seen.untagged = e.seen.untagged || !v.Value.IsNull()
+	return e.value(binary.AppendVarint(dst, int64(c.branch)), n.branches[c.branch], v)
+}
+
+// choose selects the branch for v. It may overwrite the memory after dst.
+func (e *Encoder) choose(dst []byte, n *node, v datum.Datum) chosen {
+	if i := n.branchOf(v.Detail); i >= 0 && e.fit(n.branches[i], v) != unfit {
+		if kind := v.Value.Kind; kind == codecs.Object || kind == codecs.Array {
+			return chosen{branch: i}
+		}
+		if _, err := e.try(dst, n.branches[i], v); err == nil {
+			return chosen{branch: i}
 		}
 	}
 	tagged := e.taggedBranch(n, v.Node)
-	var inner datum.Datum
-	if tagged >= 0 {
-		inner = e.row.Datum(e.row.First(v.Node))
-	}
-	if tagged >= 0 && (how == unfit || !e.plain) && e.fit(n.branches[tagged], inner) != unfit {
-		if how != unfit {
-			return nil, wrong("%q is ambiguous: it may be a field, or the name of a branch of %s",
-				e.row.Name(inner.Node), unionName(n))
+	best, err := e.plainBranch(dst, n, v, tagged >= 0)
+	switch {
+	case tagged < 0 && best >= 0, best >= 0 && e.plain:
+		return chosen{branch: best}
+	case best >= 0:
+		seen := e.seen
+		e.trials++
+		_, err = e.tagged(dst, n.branches[tagged], v.Node)
+		e.trials--
+		e.seen = seen
+		if err != nil {
+			return chosen{branch: best}
 		}
-		best, how, v = tagged, exact, inner
-	}
-	if how == unfit && e.ignores != nil && v.Value.Kind == codecs.Object {
+		return chosen{err: wrong("%q is ambiguous: it may be a field, or the name of a branch of %s",
+			n.branches[tagged].typeName(), unionName(n))}
+	case tagged >= 0:
+		return chosen{branch: tagged, tagged: true}
+	case err != nil:
+		return chosen{err: err}
+	case e.ignores != nil && v.Value.Kind == codecs.Object:
 		if best = e.nearestRecord(n, v.Node); best >= 0 {
-			how = convertible
-		}
-		if inner.Value.Kind == codecs.Object {
-			best, how, v = tagged, convertible, inner
+			return chosen{branch: best}
 		}
 	}
-	if how == unfit {
-		return nil, e.noBranch(n, v)
+	return e.noBranch(n, v)
+}
+
+// plainBranch returns the index of the branch that takes v with the least loss, or -1. The error is that of the first
+// branch that fits an object but not its members. A sole candidate is only tried if verify is set.
+func (e *Encoder) plainBranch(dst []byte, n *node, v datum.Datum, verify bool) (best int, first *codecs.MemberError) {
+	var room [8]int
+	candidates, exacts := room[:0], 0
+	for i, b := range n.branches {
+		switch e.fit(b, v) {
+		case exact:
+			candidates = slices.Insert(candidates, exacts, i)
+			exacts++
+		case convertible:
+			candidates = append(candidates, i)
+		}
 	}
-	return e.value(binary.AppendVarint(dst, int64(best)), n.branches[best], v)
+	if len(candidates) == 1 && !verify {
+		return candidates[0], nil
+	}
+	best = -1
+	var least loss
+	for _, i := range candidates {
+		switch lost, err := e.try(dst, n.branches[i], v); {
+		case err != nil && first == nil && v.Value.Kind == codecs.Object:
+			first = err
+		case err != nil:
+		case lost == 0:
+			return i, nil
+		case best < 0 || lost < least:
+			best, least = i, lost
+		}
+	}
+	return best, first
+}
+
+// try encodes v as the branch b, and keeps nothing of it.
+func (e *Encoder) try(dst []byte, b *node, v datum.Datum) (loss, *codecs.MemberError) {
+	seen := e.seen
+	e.seen.loss = 0
+	e.trials++
+	_, err := e.value(dst, b, v)
+	e.trials--
+	seen.differs = e.seen.differs
+	seen, e.seen = e.seen, seen
+	return seen.loss, err
 }
 
 // nearestRecord returns the index of the record among the branches that has the most members as fields, and requires no
@@ -110,81 +201,60 @@ func (e *Encoder) taggedBranch(n *node, at datum.Node) int {
 	return slices.IndexFunc(n.branches, func(b *node) bool { return b.typeName() == name })
 }
 
-// noBranch returns the error for a value that fits no branch. If there is only one branch besides null, it is the error
-// for that branch.
-func (e *Encoder) noBranch(n *node, v datum.Datum) *codecs.MemberError {
-	only := slices.DeleteFunc(slices.Clone(n.branches), func(b *node) bool { return b.kind == null })
-	if len(only) == 1 && v.Value.Kind != codecs.Missing {
-		if _, err := e.value(nil, only[0], v); err != nil {
-			return err
-		}
+// noBranch handles a value that fits no branch. If there is only one besides null, encoding it yields the error.
+func (e *Encoder) noBranch(n *node, v datum.Datum) chosen {
+	isValue := func(b *node) bool { return b.kind != null }
+	first := slices.IndexFunc(n.branches, isValue)
+	if first >= 0 && !slices.ContainsFunc(n.branches[first+1:], isValue) && v.Value.Kind != codecs.Missing {
+		return chosen{branch: first}
 	}
 	if b := n.only(enum); b != nil && v.Value.Kind == codecs.String {
-		return misplaced(n, v).WithNewSymbol(v.Value.Str, b.symbols)
+		return chosen{err: misplaced(n, v).WithNewSymbol(v.Value.Str, b.symbols)}
 	}
-	return misplaced(n, v)
+	return chosen{err: misplaced(n, v)}
 }
 
-// fit returns how well v fits the branch b. For records, it compares the names of the members, not their values.
+// fit returns how well v fits the branch b, without converting it. For records, it compares the names of the members.
 func (e *Encoder) fit(b *node, v datum.Datum) fitness {
-	var room [binary.MaxVarintLen64]byte
+	kind, isNumber := v.Value.Kind, v.Value.IsNumber()
 	switch b.kind {
 	case null:
 		return exactIf(v.Value.IsNull())
 	case boolean:
-		return exactIf(v.Value.Kind == codecs.Bool)
+		return exactIf(kind == codecs.Bool)
 	case intType, long:
-		if !v.Value.IsNumber() && (v.Value.Kind != codecs.String || b.logical == none) {
-			return unfit // without making an error
-		}
-		if _, err := e.integer(room[:0], b, v); err == nil {
-			return max(convertible, exactIf(v.Value.Kind == codecs.Int))
-		}
-	case float:
-		if _, err := appendNumber(room[:0], b, v); err == nil {
-			return max(convertible, exactIf(v.Value.Kind == codecs.Float &&
-				float64(float32(v.Value.Float())) == v.Value.Float()))
-		}
-	case double:
-		if _, ok := v.Float(); ok {
-			return max(convertible, exactIf(v.Value.Kind == codecs.Float))
-		}
+		return max(exactIf(kind == codecs.Int), convertibleIf(isNumber || kind == codecs.String && b.logical != none))
+	case float, double:
+		_, ok := v.Float()
+		return max(convertibleIf(ok), exactIf(kind == codecs.Float && b.represents(v.Value.Float())))
 	case stringType:
-		return exactIf(v.Value.Kind == codecs.String)
+		return exactIf(kind == codecs.String)
 	case enum:
-		return exactIf(v.Value.Kind == codecs.String && e.symbol(b, v.Value.Str) >= 0)
+		return exactIf(kind == codecs.String && e.symbol(b, v.Value.Str) >= 0)
 	case array:
-		return exactIf(v.Value.Kind == codecs.Array)
+		return exactIf(kind == codecs.Array)
 	case mapType:
-		if v.Value.Kind == codecs.Object {
-			return convertible
-		}
+		return convertibleIf(kind == codecs.Object)
 	case record:
-		if v.Value.Kind == codecs.Int && b.isProtoDuration() {
-			return convertible
-		}
-		return exactIf(v.Value.Kind == codecs.Object && e.hasShape(b, v.Node, nil))
+		return max(convertibleIf(kind == codecs.Int && b.isProtoDuration()),
+			exactIf(kind == codecs.Object && e.hasShape(b, v.Node, nil)))
 	case bytesType, fixed:
-		return e.fitBinary(b, v)
+		return max(exactIf(b.logical == decimal && kind >= codecs.Uint), convertibleIf(kind == codecs.String ||
+			isNumber && b.logical == decimal || kind == codecs.Object && b.logical == duration))
 	}
 	return unfit
 }
+
+// represents reports whether a float or a double has the value f.
+func (n *node) represents(f float64) bool { return n.kind == double || float64(float32(f)) == f }
+
+func convertibleIf(ok bool) fitness { return min(exactIf(ok), convertible) }
 
 func exactIf(ok bool) fitness {
 	if ok {
 		return exact
 	}
 	return unfit
-}
-
-func (e *Encoder) fitBinary(b *node, v datum.Datum) fitness {
-	if v.Value.Kind == codecs.String && b.logical == none && base64.StdEncoding.DecodedLen(len(v.Value.Str)) < b.size {
-		return unfit
-	}
-	if _, err := e.binary(nil, b, v); err != nil {
-		return unfit
-	}
-	return max(convertible, exactIf(v.Value.Kind == codecs.Bytes || b.logical == decimal && v.Value.Kind >= codecs.Uint))
 }
 
 // hasShape reports whether all members of an object are fields of the record, and all required fields are present.

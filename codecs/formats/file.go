@@ -64,6 +64,7 @@ func newRowFile(
 		members[i] = row.Fields[i].Name
 	}
 	encoder := avrocodec.NewEncoder(schema).Round()
+	encoder.PreferPlain()
 	f := &RowFile{encoder: encoder, writer: rowWriter{encoder: encoder, names: renamed(members)}}
 	f.out, err = container.NewWriter(out, text, codec, sync)
 	return f, err

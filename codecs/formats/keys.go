@@ -241,6 +241,7 @@ func newKeyType(s *schema, index []int, origin keyOrigin) *keyType {
 	}
 	m, _ := s.proto.MessageAt(index)
 	t.row, t.writer.encoder = m.Type(), protocodec.NewEncoder(m)
+	t.writer.preferPlain()
 	if named || len(index) > 1 || hasEarlierTwin(s.proto, index[0], t.row) {
 		t.name = m.Name()
 	}

@@ -305,8 +305,9 @@ func (f *rowFormat) newRowWriter(members []string) (*rowWriter, error) {
 	}
 	w := f.reader.writer()
 	if avro, ok := w.encoder.(*avrocodec.Encoder); ok {
-		avro.Round().PreferPlain()
+		avro.Round()
 	}
+	w.preferPlain()
 	w.names = renamed(members)
 	return &w, nil
 }
@@ -349,6 +350,13 @@ func (w *rowWriter) Append(dst, row []byte) ([]byte, error) {
 func (w *rowWriter) ignoreUnknown(ignores func(name string) bool) {
 	if e, ok := w.encoder.(interface{ IgnoreUnknown(func(string) bool) }); ok {
 		e.IgnoreUnknown(ignores)
+	}
+}
+
+// preferPlain says that the rows come from a decoder, and so are not in the JSON notation of Avro or Protobuf.
+func (w *rowWriter) preferPlain() {
+	if e, ok := w.encoder.(interface{ PreferPlain() }); ok {
+		e.PreferPlain()
 	}
 }
 

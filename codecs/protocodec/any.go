@@ -15,7 +15,8 @@ import (
 // the packed bytes pass through a query unchanged.
 
 const (
-	anyName = "google.protobuf.Any"
+	anyName   = "google.protobuf.Any"
+	emptyName = "google.protobuf.Empty"
 	// The indexes of the fields of an Any.
 	anyURL, anyBytes = 0, 1
 	// wellKnownMember has the content of an Any if that is not an object with fields, such as a Timestamp.
@@ -180,7 +181,8 @@ func (w *writer) appendAny(dst []byte, t *message, object datum.Node) ([]byte, *
 		return nil, wrong("the schema and its imports have no message for the type %s", codecs.AppendJSON(nil, url.Value))
 	}
 	inside := t.any.built.message(d).root
-	if inside.isWellKnown() && (w.row.Len(object) != 2 || value == datum.None) {
+	wrapped := inside.isWellKnown() || value != datum.None && (inside.isFieldMask() || inside.name == emptyName)
+	if wrapped && (w.row.Len(object) != 2 || value == datum.None) {
 		return nil, wrong(`an Any with a %s has only the fields "@type" and "value"`, inside.name)
 	}
 	if err := w.enter(1); err != nil {
@@ -192,7 +194,7 @@ func (w *writer) appendAny(dst []byte, t *message, object datum.Node) ([]byte, *
 	}
 	from := len(dst)
 	dst, length := w.lengths.begin(dst, &t.fields[anyBytes])
-	if inside.isWellKnown() {
+	if wrapped {
 		dst, err = w.appendMessage(dst, inside, w.row.Datum(value))
 	} else {
 		dst, err = w.appendMembers(dst, inside, object, func(at datum.Node) bool { return at != typed })

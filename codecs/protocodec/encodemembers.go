@@ -52,13 +52,16 @@ func (w *writer) match(
 	for _, place := range t.required {
 		settings = append(settings, settingOf(&t.fields[place], datum.None))
 	}
+	inJSON := t.crossed && !w.plain && w.hasJSONNames(t, object)
 	for at := w.row.First(object); at != datum.None; at = w.row.Next(at) {
 		if keeps != nil && !keeps(at) {
 			continue
 		}
 		name := w.row.Name(at)
 		place, known := t.hints.Guess(name), true
-		if place >= len(t.fields) || t.fields[place].name != name {
+		if inJSON {
+			place, known = t.byJSONName[name]
+		} else if place >= len(t.fields) || t.fields[place].name != name {
 			if place, known = t.byName[name]; !known {
 				place, known = t.byJSONName[name]
 			}
@@ -72,7 +75,25 @@ func (w *writer) match(
 	if !slices.IsSorted(settings) {
 		slices.Sort(settings)
 	}
+	for i := 1; t.crossed && i < len(settings); i++ {
+		a, b := settings[i-1], settings[i]
+		if a.rank() == b.rank() && a.value() != datum.None && w.row.Name(a.value()) != w.row.Name(b.value()) {
+			return nil, wrong("%q and %q are the same field: write only the names of the fields, or only their JSON names",
+				w.row.Name(a.value()), w.row.Name(b.value()))
+		}
+	}
 	return settings, nil
+}
+
+// hasJSONNames reports whether no member of an object names a field other than by its JSON name.
+func (w *writer) hasJSONNames(t *message, object datum.Node) bool {
+	for at := w.row.First(object); at != datum.None; at = w.row.Next(at) {
+		_, isField := t.byName[w.row.Name(at)]
+		if _, isJSON := t.byJSONName[w.row.Name(at)]; isField && !isJSON {
+			return false
+		}
+	}
+	return true
 }
 
 // appendMember appends a field, unless v leaves it unset. chosen has the field that is set for each oneof.

@@ -13,12 +13,11 @@ import (
 
 // Encoder encodes rows as messages of one type without framing. It is the inverse of Decoder and uses the same mapping
 // of types (docs/queries/types.md). Values must match the type of the field exactly: a number with a fraction is not
-// an int32, and a string is not a number. Only float fields are set to the nearest value.
+// an int32. Only float and double fields are set to the nearest value.
 //
 // Members that are missing or null are not set. Members without a field in the type are an error, and so are two
-// members of the same oneof. The names and notations of Protobuf's JSON mapping are also accepted: names in
-// lowerCamelCase, strings for 64-bit integers and for NaN and the infinities, times in RFC 3339, and durations like
-// "1.5s".
+// members of the same oneof. ProtoJSON is accepted too: JSON names, numbers in quotes, URL-safe base64, times in RFC
+// 3339, durations like "1.5s", and a FieldMask as one string.
 //
 // Fields are written in the order of their numbers, and the entries of maps in the order of the row. Not safe for
 // concurrent use.
@@ -33,6 +32,9 @@ func NewEncoder(m *Message) *Encoder { return &Encoder{root: m.root} }
 // IgnoreUnknown makes the encoder call ignores for each field that a message lacks, and leave the field out if the
 // result is true.
 func (e *Encoder) IgnoreUnknown(ignores func(name string) bool) { e.w.ignores = ignores }
+
+// PreferPlain makes the name of a field take precedence over the JSON name of another. Decoders return the former.
+func (e *Encoder) PreferPlain() { e.w.plain = true }
 
 // RefuseLostNulls says whether null is an error in a field without presence, where readers would get the zero value.
 func (e *Encoder) RefuseLostNulls(refuse bool) { e.w.refusesLostNull = refuse }
@@ -60,6 +62,7 @@ type writer struct {
 	depth   int                    // current nesting depth of messages
 	ignores func(name string) bool // see IgnoreUnknown; nil = no field
 
+	plain           bool // see PreferPlain
 	refusesLostNull bool
 }
 

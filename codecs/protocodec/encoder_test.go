@@ -3,6 +3,7 @@ package protocodec
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -30,6 +31,9 @@ func TestEncode(t *testing.T) {
 		`{"ts":"1970-01-01T00:00:01Z"}`: "52 02 0801", `{"ts":0}`: "52 00", `{"d":"1.5s"}`: "5a 08 0801 10 80cab5ee01", `{"d":2000}`: "5a 02 0802",
 		`{"st":{"a":null}}`: "62 09 0a07 0a0161 1202 0800", `{"w":0}`: "6a 00", `{"w":"-1"}`: "6a 0b 08 ffffffffffffffffff01", `{"in":{}}`: "72 00",
 		`{"yName":"q"}`: "8201 01 71", `{"y_name":"q","x":null}`: "8201 01 71", `{"ms":[{},{"i":1}]}`: "a201 00 a201 02 0801", `{"long":"9223372036854775807"}`: "9801 ffffffffffffffff7f",
+		`{"i":"7"}`: "08 07", `{"i":"1e2"}`: "08 64", `{"u32":"7.0"}`: "9001 07", `{"f":"1.5"}`: "1d 0000c03f", `{"e":1.0}`: "30 01",
+		`{"b":"-_8="}`: "2a 02 fbff", `{"b":"-_8"}`: "2a 02 fbff", `{"b":"YQ"}`: "2a 01 61",
+		`{"long":123456789012345678.0}`: "9801 cee6c3b1bae9a6db01", `{"u":1.8446744073709551615e19}`: "10 ffffffffffffffffff01",
 		`{"ok":true,"i":1}`: "08 01 a801 01",
 	} {
 		got, err := e.AppendJSON(nil, []byte(row))
@@ -44,7 +48,7 @@ func TestEncodeRefuses(t *testing.T) {
 	e := NewEncoder(parse(t, encodeSchema))
 	for row, want := range map[string]string{
 		`{"i":2147483648}`:           `field "i": 2147483648 is out of the range of int32`,
-		`{"i":"1"}`:                  `field "i": string where the schema has int32`,
+		`{"i":""}`:                   `field "i": string where the schema has int32`,
 		`{"i":1.5}`:                  `field "i": 1.5 is not a 64-bit integer`,
 		`{"u":-1}`:                   `field "u": -1 is out of the range of uint64`,
 		`{"u":18446744073709551616}`: `field "u": 18446744073709551616 is not a 64-bit integer`,
@@ -76,6 +80,30 @@ func TestEncodeRefuses(t *testing.T) {
 		if !errors.As(err, &member) || err.Error() != want || !bytes.Equal(got, before) {
 			t.Errorf("%.80s: %q, %v; want %s", row, got, err, want)
 		}
+	}
+}
+
+// TestEncodeProtoJSON: JSON names come before the names of fields, and a FieldMask is a string.
+func TestEncodeProtoJSON(t *testing.T) {
+	t.Parallel()
+	m := parse(t, `syntax = "proto3"; import "google/protobuf/field_mask.proto"; import "google/protobuf/any.proto";
+		message U { string old_id = 1 [json_name = "id"]; string id = 2 [json_name = "idV2"];
+		google.protobuf.FieldMask mask = 3; google.protobuf.Any any = 4; }`)
+	for row, want := range map[string]string{ // "!" for an error
+		`{"id":"a","idV2":"b"}`: "0a0161 120162", `{"old_id":"a","id":"b"}`: "0a0161 120162", `{"id":"a"}`: "0a0161",
+		`{"old_id":"a","id":"b","idV2":"c"}`: "!", `{"mask":"aB.c,d"}`: "1a0a 0a05615f622e63 0a0164", `{"mask":""}`: "1a00",
+		`{"mask":{"paths":["d"]}}`: "1a03 0a0164", `{"mask":"a_b"}`: "!", `{"mask":"a,"}`: "!",
+		`{"any":{"@type":"/google.protobuf.FieldMask","value":"d"}}`: fmt.Sprintf("2221 0a1a%x 1203 0a0164", "/google.protobuf.FieldMask"),
+	} {
+		got, err := NewEncoder(m).AppendJSON(nil, []byte(row))
+		if (err != nil) != (want == "!") || err == nil && !bytes.Equal(got, unhex(t, want)) {
+			t.Errorf("%s: % x, %v; want %s", row, got, err, want)
+		}
+	}
+	e := NewEncoder(m)
+	e.PreferPlain()
+	if got, err := e.AppendJSON(nil, []byte(`{"id":"a"}`)); !bytes.Equal(got, unhex(t, "120161")) {
+		t.Errorf("a row of a query: % x, %v", got, err)
 	}
 }
 

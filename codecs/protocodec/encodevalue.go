@@ -49,24 +49,37 @@ func (f *field) bits(v datum.Datum) (uint64, *codecs.MemberError) {
 	return uint64(i), nil
 }
 
-// integer returns v as a whole number. If f has 64 bits, v may also be a string.
+// unquoted returns the number in a string, and any other value as it is.
+func unquoted(v datum.Datum) datum.Datum {
+	if v.Value.Kind != codecs.String {
+		return v
+	}
+	if number, ok := codecs.ParseNumber(v.Value.Str); ok {
+		return datum.Datum{Value: number, Literal: v.Value.Str}
+	}
+	if i, err := strconv.ParseInt(v.Value.Str, 10, 64); err == nil { // with a plus sign or leading zeros
+		return datum.Datum{Value: codecs.IntValue(i)}
+	}
+	return v
+}
+
+// whole returns v, which may be in quotes, as an Int or a Uint.
+func (f *field) whole(v datum.Datum) (codecs.Value, *codecs.MemberError) {
+	switch n := datum.Whole(unquoted(v).Value); {
+	case n.Kind == codecs.Int, n.Kind == codecs.Uint:
+		return n, nil
+	case n.IsNumber(), n.Kind == codecs.String && f.isLong():
+		return n, wrong("%s is not a 64-bit integer", codecs.AppendJSON(nil, v.Value))
+	}
+	return v.Value, misplaced(v, f.describe())
+}
+
 func (f *field) integer(v datum.Datum) (int64, *codecs.MemberError) {
-	i, ok := datum.Integer(v.Value)
-	isText := v.Value.Kind == codecs.String && f.isLong()
-	if isText {
-		var err error
-		i, err = strconv.ParseInt(v.Value.Str, 10, 64)
-		ok = err == nil
+	n, err := f.whole(v)
+	if err == nil && n.Kind == codecs.Uint {
+		err = wrong("%d is out of the range of %s", n.Num, f.kind).AsOutOfRange()
 	}
-	switch {
-	case ok:
-		return i, nil
-	case v.Value.Kind == codecs.Uint:
-		return 0, wrong("%d is out of the range of %s", v.Value.Num, f.kind).AsOutOfRange()
-	case isText || v.Value.IsNumber():
-		return 0, wrong("%s is not a 64-bit integer", codecs.AppendJSON(nil, v.Value))
-	}
-	return 0, misplaced(v, f.describe())
+	return n.Int(), err
 }
 
 // isLong reports whether f is a 64-bit integer field.
@@ -79,39 +92,16 @@ func (f *field) isLong() bool {
 	return false
 }
 
-// unsignedBits returns v as an unsigned number. Numbers from JSON text are parsed from the original text, so that all
-// their digits count.
 func (f *field) unsignedBits(v datum.Datum) (uint64, *codecs.MemberError) {
-	text := v.Literal
-	if v.Value.Kind == codecs.String && f.isLong() {
-		text = v.Value.Str
+	n, err := f.whole(v)
+	if err == nil && (n.Kind == codecs.Int && n.Int() < 0 || !f.isLong() && n.Num > math.MaxUint32) {
+		err = wrong("%s is out of the range of %s", codecs.AppendJSON(nil, n), f.kind).AsOutOfRange()
 	}
-	u, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		switch x := v.Value.Float(); {
-		case v.Value.Kind == codecs.Uint:
-			u = v.Value.Num
-		case v.Value.Kind == codecs.Float && x == math.Trunc(x) && x >= 1<<63 && x < 1<<64:
-			u = uint64(x)
-		default:
-			i, fault := f.integer(v)
-			if fault != nil {
-				return 0, fault
-			}
-			if i < 0 {
-				return 0, wrong("%d is out of the range of %s", i, f.kind).AsOutOfRange()
-			}
-			u = uint64(i)
-		}
-	}
-	if !f.isLong() && u > math.MaxUint32 {
-		return 0, wrong("%d is out of the range of %s", u, f.kind).AsOutOfRange()
-	}
-	return u, nil
+	return n.Num, err
 }
 
 func (f *field) floatBits(v datum.Datum) (uint64, *codecs.MemberError) {
-	x, ok := v.RestoreFloat().Float()
+	x, ok := unquoted(v.RestoreFloat()).Float()
 	if !ok {
 		return 0, misplaced(v, f.describe())
 	}
@@ -128,6 +118,7 @@ func (f *field) floatBits(v datum.Datum) (uint64, *codecs.MemberError) {
 // bits returns the number of an enum value, which is given by name or number. In a closed enum, only numbers with a
 // name are valid.
 func (e *enum) bits(v datum.Datum) (uint64, *codecs.MemberError) {
+	v.Value = datum.Whole(v.Value)
 	switch {
 	case e.isNull && v.Value.Kind == codecs.Null:
 		return 0, nil
@@ -151,6 +142,9 @@ func (e *enum) bits(v datum.Datum) (uint64, *codecs.MemberError) {
 	return 0, misplaced(v, e.name)
 }
 
+// otherBase64 has the variants that ProtoJSON accepts besides the standard one.
+var otherBase64 = [...]*base64.Encoding{base64.RawStdEncoding, base64.URLEncoding, base64.RawURLEncoding}
+
 // raw returns the bytes of v for a string or bytes field. For a bytes field, strings are decoded from base64.
 func (f *field) raw(v datum.Datum) ([]byte, *codecs.MemberError) {
 	switch {
@@ -162,6 +156,12 @@ func (f *field) raw(v datum.Datum) ([]byte, *codecs.MemberError) {
 		return nil, misplaced(v, f.describe())
 	}
 	raw, ok := datum.Bytes(v.Value)
+	for _, other := range otherBase64 {
+		if !ok && v.Value.Kind == codecs.String {
+			decoded, err := other.DecodeString(v.Value.Str)
+			raw, ok = decoded, err == nil
+		}
+	}
 	switch {
 	case !ok && v.Value.Kind == codecs.String:
 		return nil, wrong("a string that is not base64 where the schema has bytes")

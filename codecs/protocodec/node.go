@@ -42,6 +42,7 @@ type message struct {
 	any   *anyTypes // nil unless the type is google.protobuf.Any
 
 	// These are for the encoder.
+	crossed  bool        // the JSON name of a field is the name of another
 	ordered  []int32     // the indexes of the fields in the order of their numbers
 	required []int32     // the indexes of the required fields
 	hints    datum.Hints // for the names of the fields
@@ -171,7 +172,9 @@ func (b *builder) build(d protoreflect.MessageDescriptor) *message {
 		fd := fields.Get(i)
 		f := b.field(fd, d.IsMapEntry())
 		m.fields = append(m.fields, f)
-		m.byJSONName[fd.TextName()] = i // for a group, the name of its type
+		if fd.TextName() != f.name { // of a group, the name of its type
+			m.byJSONName[fd.TextName()] = i
+		}
 		m.byJSONName[fd.JSONName()] = i
 		m.fill += fillPerField + len(f.text)
 		if f.text != nil {
@@ -194,6 +197,9 @@ func (m *message) index() {
 	for i := range m.fields {
 		m.byName[m.fields[i].name], m.byNumber[m.fields[i].number] = i, i
 		highest = max(highest, m.fields[i].number)
+		if other, known := m.byJSONName[m.fields[i].name]; known && other != i {
+			m.crossed = true
+		}
 	}
 	if highest <= 4096 && len(m.fields) < 1<<15 {
 		m.dense = make([]int16, highest+1)

@@ -54,7 +54,8 @@ func (all types) message(m *message) *codecs.Type {
 			}
 		}
 		for name, place := range m.byJSONName {
-			if f := &t.Fields[place]; name != f.Name && (f.Also == "" || name < f.Also) {
+			_, isField := m.byName[name]
+			if f := &t.Fields[place]; !isField && (f.Also == "" || name < f.Also) {
 				f.Also = name
 			}
 		}

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"leat/codecs"
 	"leat/codecs/internal/datum"
 )
@@ -47,8 +50,12 @@ func (m *message) wellKnown() codecs.WellKnown {
 	return codecs.WellKnown(m.name)
 }
 
-// appendParts writes a number or a string as a Date, a TimeOfDay or a Decimal. It refuses other types and values.
+// appendParts writes a number or a string as a Date, a TimeOfDay, a Decimal or a FieldMask. It refuses other types and
+// values.
 func (w *writer) appendParts(dst []byte, t *message, v datum.Datum) ([]byte, *codecs.MemberError) {
+	if t.isFieldMask() && v.Value.Kind == codecs.String {
+		return appendFieldMask(dst, &t.fields[0], v.Value.Str)
+	}
 	var split func(datum.Datum) []codecs.Value // returns nil for an invalid value
 	switch t.wellKnown() {
 	case codecs.ProtoDate:
@@ -71,6 +78,32 @@ func (w *writer) appendParts(dst []byte, t *message, v datum.Datum) ([]byte, *co
 		if dst, err = w.appendMember(dst, &t.fields[place], datum.Datum{Value: parts[place]}, chosen); err != nil {
 			return nil, err.Within(codecs.Step{Member: t.fields[place].name})
 		}
+	}
+	return dst, nil
+}
+
+func (m *message) isFieldMask() bool {
+	return m.name == "google.protobuf.FieldMask" && len(m.fields) == 1 && m.fields[0].list && m.fields[0].isString()
+}
+
+// appendFieldMask writes the paths of a text like "user.displayName,age", whose names are in lowerCamelCase.
+func appendFieldMask(dst []byte, paths *field, text string) ([]byte, *codecs.MemberError) {
+	if text == "" {
+		return dst, nil
+	}
+	for path := range strings.SplitSeq(text, ",") {
+		var name strings.Builder
+		for _, c := range path {
+			if 'A' <= c && c <= 'Z' {
+				name.WriteByte('_')
+				c += 'a' - 'A'
+			}
+			name.WriteRune(c)
+		}
+		if strings.Contains(path, "_") || !protoreflect.FullName(name.String()).IsValid() {
+			return nil, wrong(`%q is not a path in lowerCamelCase, like "user.displayName"`, codecs.Excerpt(path))
+		}
+		dst = protowire.AppendString(appendTag(dst, paths, wireBytes), name.String())
 	}
 	return dst, nil
 }

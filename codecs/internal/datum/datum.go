@@ -21,20 +21,32 @@ type Datum struct {
 
 // Integer returns v as an int64. ok is false if v is not a whole number or out of range.
 func Integer(v codecs.Value) (i int64, ok bool) {
-	switch v.Kind {
-	case codecs.Int:
-		return v.Int(), true
-	case codecs.Float:
-		f := v.Float()
-		if f == math.Trunc(f) && f >= -1<<63 && f < 1<<63 {
-			return int64(f), true
-		}
-	case codecs.Decimal:
-		if n, fits := v.Digits(); fits && n.IsWhole() && n.Big().IsInt64() {
-			return n.Big().Int64(), true
+	v = Whole(v)
+	return v.Int(), v.Kind == codecs.Int
+}
+
+// Whole returns a whole number of up to 64 bits as an Int or a Uint, and any other value as it is. The digits with which
+// the number was written count, not the nearest float64.
+func Whole(v codecs.Value) codecs.Value {
+	const exactDigits = 15
+	if v.Kind != codecs.Float && v.Kind != codecs.Decimal {
+		return v
+	}
+	f := v.AsFloat()
+	switch {
+	case f != math.Trunc(f) || !(math.Abs(f) <= 1<<64):
+		return v
+	case v.Kind == codecs.Float && len(v.Str) <= exactDigits && f != 0 && math.Abs(f) < 1<<53:
+		return codecs.IntValue(int64(f))
+	}
+	if n, ok := v.Digits(); ok && n.IsWhole() {
+		if whole := n.Big(); whole.IsInt64() {
+			return codecs.IntValue(whole.Int64())
+		} else if whole.IsUint64() {
+			return codecs.UintValue(whole.Uint64())
 		}
 	}
-	return 0, false
+	return v
 }
 
 // Bytes returns the bytes of v. A string is decoded from base64.

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"leat/codecs"
+	"leat/codecs/decimal"
 )
 
 // Float returns v for a float or a double. It is a number, or a result of codecs.FloatName.
@@ -28,4 +29,16 @@ func (v Datum) RestoreFloat() Datum {
 		return Datum{Value: codecs.FloatValue(f), Detail: v.Detail, Node: v.Node}
 	}
 	return v
+}
+
+// Equals reports whether f has the value of v, for which Float is ok: exactly, or in its shortest digits.
+func (v Datum) Equals(f float64) bool {
+	if !v.Value.IsNumber() || !v.Value.IsFinite() {
+		return true
+	}
+	if whole := Whole(v.Value); whole.Kind == codecs.Int {
+		return f < 1<<63 && int64(f) == whole.Int()
+	}
+	digits, ok := v.Value.Digits()
+	return ok && digits.Cmp(decimal.FromFloat(f)) == 0
 }
