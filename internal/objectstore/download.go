@@ -3,20 +3,27 @@ package objectstore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"math"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 )
+
+// unknownEnd means that only the end of the response shows the end of an object. Google Cloud Storage sends no length if
+// it decompresses one.
+const unknownEnd = math.MaxInt64
 
 // download reads one version of an object.
 type download struct {
 	*bucket
 	ctx       context.Context
 	key, etag string
-	size      int64
+	size      int64 // -1 if the store does not tell
 
-	at, end int64         // the bytes that Read has yet to return
+	at, end int64         // the bytes that Read has yet to return; end may be unknownEnd
 	body    io.ReadCloser // has those bytes; nil if there is no request
 	cancel  context.CancelFunc
 }
@@ -26,7 +33,11 @@ func (b *bucket) open(ctx context.Context, name string) (File, error) {
 	if err != nil {
 		return nil, b.explain(err)
 	}
-	return &download{bucket: b, ctx: ctx, key: b.prefix + name, etag: info.ETag, size: info.Size, end: info.Size}, nil
+	d := &download{bucket: b, ctx: ctx, key: b.prefix + name, etag: info.ETag, size: info.Size, end: info.Size}
+	if d.size < 0 {
+		d.end = unknownEnd
+	}
+	return d, nil
 }
 
 func (b *bucket) openRange(ctx context.Context, name string, end int64) (File, error) {
@@ -51,6 +62,9 @@ func (d *download) Read(p []byte) (n int, err error) {
 			_ = d.Close() // the next request continues at d.at
 		}
 		switch {
+		case err == io.EOF && d.end == unknownEnd && d.at >= d.size:
+			d.end = d.at
+			return n, err
 		case n > 0 || err == nil:
 			return n, nil
 		case d.ctx.Err() != nil:
@@ -68,16 +82,19 @@ func (d *download) request() error {
 		return nil
 	}
 	var options minio.GetObjectOptions
-	if err := options.SetRange(d.at, d.end-1); err != nil {
+	if d.end == unknownEnd {
+		options.Set("Range", fmt.Sprintf("bytes=%d-", d.at))
+	} else if err := options.SetRange(d.at, d.end-1); err != nil {
 		return err
 	}
-	if d.etag != "" {
+	if d.etag != "" && !strings.HasPrefix(d.etag, "W/") { // a weak one never matches
 		_ = options.SetMatchETag(d.etag) // it only fails for ""
 	}
 	ctx, cancel := context.WithCancel(d.ctx)
 	var body io.ReadCloser
+	var info minio.ObjectInfo
 	err := d.call(ctx, func(c *minio.Core) (err error) {
-		body, _, _, err = c.GetObject(ctx, d.name, d.key, options)
+		body, info, _, err = c.GetObject(ctx, d.name, d.key, options)
 		return err
 	})
 	if err != nil {
@@ -90,13 +107,22 @@ func (d *download) request() error {
 		}
 		return d.explain(err)
 	}
+	if d.at == 0 && d.end == d.size && (info.Size < 0 || info.Size > d.size) { // size may be that of the stored bytes
+		d.end = unknownEnd
+	}
 	d.body, d.cancel = body, cancel
 	return nil
 }
 
 func (d *download) ReadAt(p []byte, offset int64) (int, error) {
+	if d.size < 0 && offset > 0 {
+		return 0, errors.New("the store does not tell the size of the file, so it can only be read from its beginning")
+	}
 	part := *d
-	part.at, part.end, part.body = offset, min(d.size, offset+int64(len(p))), nil
+	part.at, part.end, part.body = offset, offset+int64(len(p)), nil
+	if d.size >= 0 {
+		part.end = min(part.end, d.size)
+	}
 	defer func() { _ = part.Close() }()
 	n, err := io.ReadFull(&part, p)
 	if errors.Is(err, io.ErrUnexpectedEOF) && part.at >= d.size {

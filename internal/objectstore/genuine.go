@@ -53,7 +53,8 @@ func describesObject(request *http.Request, answer *http.Response) bool {
 		return true
 	}
 	// The store has ignored the range, which does no harm at the beginning of a file.
-	return strings.HasPrefix(request.Header.Get("Range"), "bytes=0-") && answer.Header.Get("ETag") != ""
+	return strings.HasPrefix(request.Header.Get("Range"), "bytes=0-") &&
+		(answer.Header.Get("ETag") != "" || answer.Header.Get("X-Goog-Stored-Content-Encoding") != "")
 }
 
 // namesRequest reports whether an answer has the ID that most stores give to a request.

@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -107,6 +108,39 @@ func TestDeletingWhatIsGone(t *testing.T) {
 			if (err == nil) != gone {
 				t.Errorf("%q: %v", body, err)
 			}
+		}
+	}
+}
+
+// TestObjectWithoutLength: Google Cloud Storage decompresses an object, sends it in chunks, and ignores ranges.
+func TestObjectWithoutLength(t *testing.T) {
+	t.Parallel()
+	content := random(100_000)
+	for _, c := range []struct {
+		headLength string
+		breaks     bool
+	}{{"", false}, {"700", false}, {"", true}} {
+		s := storeAt(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("X-Goog-Stored-Content-Encoding", "gzip")
+			w.Header().Set("Content-Type", "application/json")
+			w.Header().Set("Last-Modified", "Mon, 04 Jan 2027 10:00:00 GMT")
+			if r.Method == http.MethodHead {
+				if c.headLength != "" {
+					w.Header().Set("Content-Length", c.headLength)
+				}
+				return
+			}
+			_, _ = w.Write(content)
+			if c.breaks {
+				panic(http.ErrAbortHandler)
+			}
+		}), "near")
+		f, err := withoutRetries(t, s).Open(t.Context(), "x")
+		check(t, err)
+		got, err := io.ReadAll(f)
+		check(t, f.Close())
+		if (err != nil) != c.breaks || err == nil && !bytes.Equal(got, content) {
+			t.Errorf("%+v: %d bytes, %v", c, len(got), err)
 		}
 	}
 }

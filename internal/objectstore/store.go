@@ -46,7 +46,7 @@ type backend interface {
 type File interface {
 	io.ReadCloser
 	io.ReaderAt
-	// Size returns the size in bytes, or -1 for a pipe, which does not support ReadAt either.
+	// Size returns the size in bytes, or -1 if it is unknown, as for a pipe. Such a file may not support ReadAt.
 	Size() int64
 }
 
