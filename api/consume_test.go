@@ -116,7 +116,7 @@ func TestConsumeAnySize(t *testing.T) {
 		t.Error("the size of an answer is not bounded")
 	}
 	a := s.do("GET", "/broker/consume/t/g/1?offset=1&limit=1", http.NoBody)
-	if want := `"value":"` + "\uFFFD" + `\u0000"`; !json.Valid([]byte(a.body)) || !strings.Contains(a.body, want) {
+	if want := `"value":"` + "\uFFFD" + `\u0000","value_b64":"/wA="`; !json.Valid([]byte(a.body)) || !strings.Contains(a.body, want) {
 		t.Errorf("bytes that are not UTF-8 as text: %q", a.body)
 	}
 }

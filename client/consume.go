@@ -96,6 +96,7 @@ type message struct {
 	Key       []byte            `json:"key_b64"`
 	Value     []byte            `json:"value_b64"`
 	Headers   map[string]string `json:"headers"`
+	Exact     [][2][]byte       `json:"headers_b64"`
 	TimeMs    *int64            `json:"time_ms"`
 
 	// With decode=1.
@@ -119,7 +120,7 @@ func (m *message) record() Record {
 	if m.TimeMs != nil {
 		r.Time = time.UnixMilli(*m.TimeMs)
 	}
-	r.Reason = m.Reason
+	r.Reason, r.ExactHeaders = m.Reason, m.Exact
 	switch {
 	case m.Value != nil, m.Deleted:
 	case m.Reason != "":

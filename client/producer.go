@@ -23,6 +23,9 @@ type Record struct {
 	Offset    int64
 	Time      time.Time // append time; zero if it was not requested
 	Reason    string    // why Value has not been decoded, see Fetch.Decode
+	// ExactHeaders has the names and values of all headers of a consumed record if Headers cannot represent them: one is
+	// repeated, null or not UTF-8. Producers ignore it.
+	ExactHeaders [][2][]byte
 }
 
 const (

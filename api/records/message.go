@@ -14,7 +14,7 @@ import (
 
 // Form is the form of records in responses.
 type Form struct {
-	Base64 bool // key and value as base64; else as text, in which bytes that are not UTF-8 become U+FFFD
+	Base64 bool // key and value as base64; else as text, and also as base64 if they are not UTF-8
 	Timed  bool // with the append time of every record, not only of those with headers
 	// Decoder is nil unless key and value are JSON values.
 	Decoder *Decoder
@@ -47,6 +47,9 @@ func (f Form) Append(dst []byte, r log.Record, partition int32) []byte {
 		}
 	default:
 		dst = codecs.AppendJSONText(append(dst, `,"value":`...), r.Value)
+		if !utf8.Valid(r.Value) {
+			dst = appendBase64(dst, `,"value_b64":"`, r.Value)
+		}
 		dst = appendTextKey(dst, r.Key)
 	}
 	if ms := r.TimestampMs(); ms != r.TimeMs {
@@ -130,6 +133,9 @@ func (f Form) Size(r log.Record, partition int32) int {
 	n := size(r.Value) + size(r.Key)
 	if !f.Base64 && !utf8.Valid(r.Key) {
 		n += len(`,"key_b64":""`) + base64.StdEncoding.EncodedLen(len(r.Key))
+	}
+	if !f.Base64 && !utf8.Valid(r.Value) {
+		n += len(`,"value_b64":""`) + base64.StdEncoding.EncodedLen(len(r.Value))
 	}
 	r.Value = nil
 	if r.Key != nil {

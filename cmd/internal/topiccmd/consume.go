@@ -423,6 +423,10 @@ func recordJSON(r *client.Record) ([]byte, error) {
 		}
 		text = append(append(text, `,"headers":`...), headers...)
 	}
+	if r.ExactHeaders != nil {
+		headers, _ := codecs.MarshalJSON(r.ExactHeaders) // cannot fail
+		text = append(append(text, `,"headers_b64":`...), headers...)
+	}
 	return append(text, '}'), nil
 }
 
@@ -476,15 +480,20 @@ func (p *recordPrinter) printRow(r *client.Record) (err error) {
 		Offset    int64           `json:"offset"`
 		Partition int             `json:"partition"`
 		Key       *string         `json:"key,omitempty"`
+		KeyB64    []byte          `json:"key_b64,omitempty"`
 		KeyRow    json.RawMessage `json:"decoded_key,omitempty"`
 		Row       json.RawMessage `json:"row,omitempty"`
 		Error     string          `json:"error,omitempty"`
 		ValueB64  []byte          `json:"value_b64,omitempty"`
 
 		Headers map[string]string `json:"headers,omitempty"`
-	}{Headers: r.Headers, Offset: r.Offset, Partition: r.Partition, Row: row, Error: reason}
+		Exact   [][2][]byte       `json:"headers_b64,omitempty"`
+	}{Headers: r.Headers, Exact: r.ExactHeaders, Offset: r.Offset, Partition: r.Partition, Row: row, Error: reason}
 	if r.Key != nil {
 		shown.Key = new(string(r.Key))
+		if !utf8.Valid(r.Key) {
+			shown.KeyB64 = r.Key
+		}
 		if framed, ok := p.rows.(*rows.FramedReader); ok {
 			shown.KeyRow = framed.Key(r.Key)
 		}
