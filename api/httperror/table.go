@@ -123,7 +123,7 @@ func Table() []Entry {
 		{"object_lost", "500", "The `object` with the records `from` one offset and `before` another is missing or damaged.",
 			"Put it back into the object store, or give up its records with `POST /broker/delete-before`."},
 		{"offset_out_of_range", "410", "The records at this offset are deleted.", "Start at `first_offset`."},
-		{"one_value", "400", "The body is one JSON value that spans several lines, instead of one record per line.",
+		{"one_value", "400", "The body is JSON that spans several lines, instead of one record per line.",
 			"Send one per line, or add the parameter `file=rows.json`."},
 		{"overloaded", "503",
 			"The node has reached a limit on connections, memory or concurrent work.",

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"leat/api/transport"
+	"leat/internal/fault"
 	"leat/internal/usertext"
 )
 
@@ -19,8 +20,28 @@ func Prepare(req *transport.Request, body []byte, encoding string) ([]byte, erro
 	body = Plain(body)
 	if encoding == "" {
 		body = splitObjects(body)
+		if err := checkOneValue(req, body); err != nil {
+			return nil, err
+		}
 	}
 	return body, Check(req, body)
+}
+
+// checkOneValue returns an error if a body that is not labelled as lines is JSON over several lines, valid or not.
+func checkOneValue(req *transport.Request, body []byte) error {
+	first, rest, _ := bytes.Cut(bytes.TrimSpace(body), []byte{'\n'})
+	label := req.Header("Content-Type")
+	if len(rest) == 0 || first[0] != '[' && first[0] != '{' || json.Valid(first) ||
+		!bytes.HasPrefix(label, []byte("application/json")) && !bytes.HasPrefix(label, []byte(formType)) {
+		return nil
+	}
+	first = bytes.TrimSpace(first)
+	isOpen := len(first) == 1 || bytes.HasPrefix(first, []byte("[{")) && !bytes.HasSuffix(first, []byte("]"))
+	if !isOpen && !json.Valid(body) {
+		return nil
+	}
+	return fault.New(fault.Invalid, "one_value", "The body is JSON that spans several lines, but each line would become "+
+		"a record: add the parameter file=rows.json, or encoding=text to store the lines")
 }
 
 // splitObjects returns a body of JSON objects whose lines end in CR alone with LF instead. Any other body is returned

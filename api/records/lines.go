@@ -30,10 +30,12 @@ func Plain(body []byte) []byte {
 	return body
 }
 
+const formType = "application/x-www-form-urlencoded"
+
 // Check returns an error if a body was sent with the content type of a form, the default of curl, and does not have one
 // record per line. It accepts any body with another content type.
 func Check(req *transport.Request, body []byte) error {
-	if !bytes.HasPrefix(req.Header("Content-Type"), []byte("application/x-www-form-urlencoded")) {
+	if !bytes.HasPrefix(req.Header("Content-Type"), []byte(formType)) {
 		return nil
 	}
 	switch text := bytes.TrimSpace(body); {
@@ -44,10 +46,6 @@ func Check(req *transport.Request, body []byte) error {
 		return fault.New(fault.Invalid, "joined_lines",
 			"The body has several JSON values on a single line: curl -d @FILE removes line ends; send the file with "+
 				"--data-binary @FILE")
-	case bytes.IndexByte(text, '\n') > 0 && (text[0] == '[' || text[0] == '{') && json.Valid(text):
-		return fault.New(fault.Invalid, "one_value",
-			"The body is one JSON value that spans several lines, but each line would become a record: add the "+
-				"parameter file=rows.json")
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 
 	"leat/codecs"
 	"leat/codecs/avrocodec"
@@ -17,7 +18,7 @@ import (
 type Codec struct {
 	schema  *schema
 	writer  rowWriter
-	decoder codecs.Decoder  // nil until Row needs it
+	decoder codecs.Decoder  // nil until decode needs it
 	singles *codecs.Singles // set with decoder
 	others  []*Codec        // for rows that do not fit writer, see CodecOfVersion
 	tried   []*Codec        // the memory for the result of candidates
@@ -159,21 +160,48 @@ func (c *Codec) AppendEncoded(dst, value []byte) []byte {
 	return append(append(dst, c.writer.frame...), value...)
 }
 
+// AppendConverted appends the record for an unframed record of another codec. It keeps what the row would lack, such as
+// microseconds. If the record does not fit the schema, the error is a *codecs.MemberError.
+func (c *Codec) AppendConverted(dst []byte, from *Codec, record []byte) ([]byte, error) {
+	row, reason := from.decode(record)
+	switch {
+	case reason != "":
+		return dst, errors.New(reason)
+	case c.writer.encoder == nil:
+		return codecs.AppendNamingFloats(append(dst, c.writer.frame...), row), nil
+	}
+	c.writer.preferPlain()
+	return c.appendFirstFit(dst, codecs.AppendDetailed(nil, row))
+}
+
 // Row decodes an unframed record. reason says why that is not possible, and is "" otherwise.
 func (c *Codec) Row(record []byte) (row []byte, reason string) {
+	return rowText(c.decode(record))
+}
+
+func (c *Codec) decode(record []byte) (row codecs.Value, reason string) {
 	if c.decoder == nil {
 		whole := cmp.Or(c.schema.union, c.schema)
 		c.decoder, _, _ = whole.decoder(nil, avrocodec.Evolution{}, []codecs.Path{{}}) // CodecOf has checked it
 		c.singles = codecs.SinglesOf(whole.row)
+		codecs.KeepDetails(c.decoder)
 	}
 	return decodeRow(c.decoder, record, c.singles)
 }
 
-// decodeRow returns a record as one line of JSON. The only path of d has to be the whole record.
-func decodeRow(d codecs.Decoder, record []byte, singles *codecs.Singles) (row []byte, reason string) {
+// decodeRow decodes a record. The only path of d has to be the whole record.
+func decodeRow(d codecs.Decoder, record []byte, singles *codecs.Singles) (row codecs.Value, reason string) {
 	var cells codecs.Columns
 	if bad := d.Decode([][]byte{record}, &cells); len(bad) > 0 {
-		return nil, bad[0].Reason
+		return row, bad[0].Reason
 	}
-	return codecs.AppendNamingFloats(nil, singles.Shorten(cells.Cols[0].Value(0))), ""
+	return singles.Shorten(cells.Cols[0].Value(0)), ""
+}
+
+// rowText returns the results of decodeRow with the row as one line of JSON.
+func rowText(row codecs.Value, reason string) ([]byte, string) {
+	if reason != "" {
+		return nil, reason
+	}
+	return codecs.AppendNamingFloats(nil, row), ""
 }

@@ -100,7 +100,7 @@ func (r *RowReader) Prepare(ctx context.Context, keys, values [][]byte) error {
 // Row returns the value of a record as one line of JSON, or the reason why it cannot be decoded.
 func (r *RowReader) Row(value []byte) (row []byte, reason string) {
 	w, _ := r.values.writerOf(value)
-	return decodeRow(r.values, value, w.singles)
+	return rowText(decodeRow(r.values, value, w.singles))
 }
 
 // Key returns a key as one line of JSON, nil if it has no schema. complete is false if a different key may have

@@ -30,6 +30,8 @@ type Reader interface {
 	Number() int
 	// Type returns the type of the rows.
 	Type() *codecs.Type
+	// NameFloats makes Next write NaN and the infinities as the strings of codecs.FloatName, instead of null.
+	NameFloats()
 	// Notes returns a sentence for each way in which the rows so far differ from the file.
 	Notes() []string
 	// Without returns the columns whose values are stored elsewhere. It is nil if the file does not say.
@@ -49,9 +51,10 @@ type reader struct {
 	number  int   // of the last row, from 1
 	err     error // that has ended the reading
 	// nonFinite is the name of a column with NaN or an infinity, "" if there has been none.
-	nonFinite string
-	notes     []string // on the schema
-	without   []Column
+	nonFinite   string
+	namesFloats bool
+	notes       []string // on the schema
+	without     []Column
 }
 
 // cursor reads the values of a leaf in a row group.
@@ -128,6 +131,9 @@ func (r *reader) Type() *codecs.Type { return r.root.contentType() }
 
 // Number implements Reader.
 func (r *reader) Number() int { return r.number }
+
+// NameFloats implements Reader.
+func (r *reader) NameFloats() { r.namesFloats = true }
 
 // Notes implements Reader.
 func (r *reader) Notes() []string {

@@ -172,10 +172,12 @@ func (r *reader) scalar(f *field, v parquet.Value) {
 		r.row = strconv.AppendUint(r.row, n, 10)
 	case Double:
 		value := codecs.FloatValue(floatOf(v))
-		r.row = codecs.AppendJSON(r.row, value)
-		if !value.IsFinite() {
+		if !value.IsFinite() && r.namesFloats {
+			value = codecs.StringValue(codecs.FloatName(value.Float()))
+		} else if !value.IsFinite() {
 			r.nonFinite = f.name
 		}
+		r.row = codecs.AppendJSON(r.row, value)
 	case Decimal:
 		r.decimal(v, f.scale)
 	case Date, Time, Timestamp, LocalTimestamp:
@@ -208,7 +210,10 @@ func floatOf(v parquet.Value) float64 {
 	case 0:
 		return sign * math.Ldexp(fraction, -24)
 	case 0x1F:
-		return math.NaN() // or an infinity, which is null too
+		if fraction == 0 {
+			return math.Inf(int(sign))
+		}
+		return math.NaN()
 	}
 	return sign * math.Ldexp(1024+fraction, exponent-25)
 }

@@ -1,6 +1,8 @@
 package recordfile
 
 import (
+	"math"
+	"strconv"
 	"strings"
 
 	"leat/codecs"
@@ -30,7 +32,10 @@ type column struct {
 	text   bool   // it has been declared as text
 	// typed means that a schema wants numbers or truth values. A word then does not make the other cells text, so that
 	// the row with the word is the one that is refused.
-	typed    bool
+	typed bool
+	// If typed: the field can hold NaN; it cannot hold null, which Protobuf would turn into 0.
+	floats, required bool
+
 	declared Cells
 	forms    form // of its cells so far
 	passed   form // of the cells that have been returned
@@ -76,10 +81,10 @@ func (c *column) learn(cell string, line int) {
 	if f == isMissing {
 		c.missing.keep(cell, line)
 	}
-	if f&(hasComma|mayComma) != 0 {
+	if f&mayComma != 0 {
 		c.comma.keep(cell, line)
 	}
-	if f&(hasPoint|mayPoint) != 0 {
+	if f&mayPoint != 0 {
 		c.point.keep(cell, line)
 	}
 }
@@ -154,7 +159,9 @@ func (c *column) append(dst []byte, cell string, f form) []byte {
 	}
 	c.passed |= f
 	switch {
-	case f == 0, f == isMissing && c.reading.kind != asText:
+	case f == isMissing && (c.typed || c.reading.kind != asText):
+		return c.appendMissing(dst, strings.TrimSpace(cell))
+	case f == 0:
 		return append(dst, "null"...)
 	case c.declared == JSONCells:
 		return appendJSONCell(dst, cell)
@@ -173,6 +180,22 @@ func (c *column) append(dst []byte, cell string, f form) []byte {
 		decimal = 0
 	}
 	return appendNumber(dst, strings.TrimSpace(cell), decimal)
+}
+
+// appendMissing appends one of missingWords that stands beside numbers or truth values. An infinity is a value, and so
+// is NaN if a schema has a place for it.
+func (c *column) appendMissing(dst []byte, word string) []byte {
+	f, err := strconv.ParseFloat(word, 64)
+	if strings.EqualFold(word, "-nan") {
+		f, err = math.NaN(), nil
+	}
+	switch {
+	case err == nil && (c.floats || !math.IsNaN(f)):
+		return codecs.AppendJSONString(dst, codecs.FloatName(f))
+	case c.required:
+		return appendTextCell(dst, word)
+	}
+	return append(dst, "null"...)
 }
 
 func appendTextCell(dst []byte, cell string) []byte {

@@ -1,25 +1,21 @@
 package recordfile
 
 import (
-	"errors"
-
 	"leat/codecs"
 	"leat/codecs/formats"
 )
 
-// For returns the options for a file whose rows are to be encoded with a codec. The columns of a table are then text
-// where the schema has strings. A nil codec changes nothing.
+// For returns the options for a file whose rows are to be stored, and encoded with c unless that is nil. The columns of a
+// table are then text where the schema has strings.
 func (o Options) For(c *formats.Codec) Options {
+	o.namesFloats = true
 	if c == nil {
 		return o
 	}
 	o.Rows = true
-	if row := c.RowType(); row != nil {
-		o.Texts = fieldNames(row, func(t *codecs.Type) bool { return t.Kinds.Values() == codecs.Kinds(codecs.String) })
-		o.typed = fieldNames(row, func(t *codecs.Type) bool {
-			return !t.Kinds.Has(codecs.String) && !t.Kinds.Has(codecs.Bytes) && t.Logical == codecs.NoLogical
-		})
-		o.Fits = func(member string) bool { return row.Leads(codecs.MemberPath(member)) }
+	if o.schema = c.RowType(); o.schema != nil {
+		o.Texts = fieldNames(o.schema, func(t *codecs.Type) bool { return t.Kinds.Values() == codecs.Kinds(codecs.String) })
+		o.Fits = func(member string) bool { return o.schema.Leads(codecs.MemberPath(member)) }
 	}
 	return o
 }
@@ -41,7 +37,7 @@ func fieldNames(row *codecs.Type, wanted func(*codecs.Type) bool) (names []strin
 type Converter struct {
 	from   *formats.Codec // of an Avro container file; nil if the records are JSON
 	to     *formats.Codec
-	copies bool // the records are not decoded, which would round their times to milliseconds
+	copies bool // the records need not be decoded
 	record []byte
 }
 
@@ -63,14 +59,10 @@ func (c *Converter) Convert(read []byte) (record []byte, err error) {
 	switch {
 	case c.copies:
 		c.record = c.to.AppendEncoded(c.record[:0], read)
-		return c.record, nil
 	case c.from != nil:
-		row, reason := c.from.Row(read)
-		if reason != "" {
-			return nil, errors.New(reason)
-		}
-		read = row
+		c.record, err = c.to.AppendConverted(c.record[:0], c.from, read)
+	default:
+		c.record, err = c.to.AppendRecord(c.record[:0], read)
 	}
-	c.record, err = c.to.AppendRecord(c.record[:0], read)
 	return c.record, err
 }

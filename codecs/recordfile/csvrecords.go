@@ -13,7 +13,7 @@ import (
 // order, and with numbers and nulls in its notation.
 //
 // A file is refused if its sample has rows that the table cannot read, unless the table skips them. After the sample
-// such a row becomes a bad record, so that a load never ends halfway.
+// such a row becomes a bad record, so that a load does not end halfway. Only an ambiguous number ends it.
 type csvRecords struct {
 	placement
 	file      *table // has the columns of the file
@@ -21,7 +21,7 @@ type csvRecords struct {
 	allQuoted bool   // even the names of the header are in quotes
 	notes     []string
 	short     example // the first row that lacks cells
-	doubtful  example // the first number like 1.204 or 1,204 that may be meant otherwise than it is read
+	ambiguous error   // about the first number like 1.204 or 1,204 whose decimal sign is unknown
 	dates     dateOrder
 	cells     []string
 	record    []byte
@@ -154,9 +154,8 @@ func (r *csvRecords) check(sample *rowReader) error {
 		}
 	}
 	switch most := 2*broken.count > rows; {
-	case strings.Contains(r.doubtful.cell, ","):
-		return fmt.Errorf("line %d: %q may have a decimal comma or a thousands separator; say which with %s or %s",
-			r.doubtful.line, r.doubtful.cell, h.option("decimal", ","), h.option("decimal", "."))
+	case r.ambiguous != nil:
+		return r.ambiguous
 	case r.dates.dayFirst.line > 0 && r.dates.monthFirst.line == 0:
 		return r.dates.refusal()
 	case broken.count == 0:
@@ -249,8 +248,8 @@ func (r *csvRecords) value(c *LineColumn, cell string, line int) string {
 	}
 	f, decimal := numberForm(cell), cmp.Or(r.decimal, '.')
 	if r.decimal == 0 && (f&mayComma != 0 || f&mayPoint != 0 && r.separator == ';') {
-		if r.doubtful.line == 0 || f&mayComma != 0 && !strings.Contains(r.doubtful.cell, ",") {
-			r.doubtful = example{strings.Clone(cell), line}
+		if r.ambiguous == nil {
+			r.ambiguous = r.file.hints.ambiguous(c.Name, example{cell, line})
 		}
 		return cell
 	}
@@ -274,6 +273,7 @@ func (r *csvRecords) at() int { return r.file.at() }
 func (r *csvRecords) next() ([]byte, error) {
 	for r.record = r.record[:0]; len(r.record) == 0; { // the record is empty if the only column is null
 		err := r.read(r.file.in)
+		err = cmp.Or(err, r.ambiguous)
 		if _, isBroken := errors.AsType[*brokenRow](err); isBroken {
 			r.record = r.table.appendBroken(r.record, r.file.in.raw)
 		} else if err != nil {
@@ -325,10 +325,6 @@ func (r *csvRecords) allNotes() []string {
 	if line := r.short.line; line > 0 {
 		notes = append(notes, fmt.Sprintf("line %d has fewer cells than the header; the missing cells of such rows are null",
 			line))
-	}
-	if d := r.doubtful; d.line > 0 && !strings.Contains(d.cell, ",") {
-		notes = append(notes, fmt.Sprintf("line %d: %q is read with a decimal point; if that is a thousands separator, "+
-			"add %s", d.line, d.cell, r.file.hints.option("decimal", ",")))
 	}
 	return notes
 }

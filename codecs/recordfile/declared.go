@@ -39,22 +39,32 @@ func (r *Reader) Declare(declared Declared) {
 	}
 }
 
-// declare applies Texts, typed and Declared to a file that has just been opened.
+// declare applies Texts, schema and Declared to a file that has just been opened.
 func (o *Options) declare(r *Reader) {
 	for _, name := range o.Texts {
 		r.ReadAsText(name)
 	}
-	if t, ok := r.records.(*table); ok && o.typed != nil {
+	if t, ok := r.records.(*table); ok && o.schema != nil {
 		for i := range t.columns {
-			if c := &t.columns[i]; !c.text && slices.Contains(o.typed, c.name) {
-				c.typed = true
-				c.forms &^= isWord
-			}
+			t.columns[i].setType(o.schema)
 		}
 		t.chooseReadings()
 	}
 	if o.Declared != nil {
 		r.Declare(o.Declared)
+	}
+}
+
+// setType applies the type that the field of the column has in a schema.
+func (c *column) setType(schema *codecs.Type) {
+	at := slices.IndexFunc(schema.Fields, func(f codecs.TypeField) bool { return f.Name == c.name || f.Also == c.name })
+	if at < 0 || c.text {
+		return
+	}
+	t := schema.Fields[at].Type
+	if !t.Kinds.Has(codecs.String) && !t.Kinds.Has(codecs.Bytes) && t.Logical == codecs.NoLogical {
+		c.typed, c.floats, c.required = true, t.Kinds.Has(codecs.Float), !t.Kinds.Nullable()
+		c.forms &^= isWord
 	}
 }
 

@@ -177,28 +177,40 @@ func findHeader(sample []byte, first int) (line int, separator rune) {
 	return rows[0].line, separator
 }
 
-// doubtDecimal returns a note if the numbers of a column, like 1.204, are read with a decimal sign that nothing in the
-// table confirms. In a table with commas between its columns a point is taken for the decimal sign without a note,
-// unless zeros at the end suggest groups of digits, as in a column with 12.000 and 7.
-func (t *table) doubtDecimal(c *column) string {
-	f := c.forms
-	if t.signs.said != 0 || t.signs.found != 0 || f&(mayPoint|mayComma) == 0 || f&(hasPoint|hasComma) != 0 {
-		return ""
-	}
-	shown := c.comma
-	if f&mayComma == 0 {
-		if t.in.separator == "," && len(t.columns) > 1 && (f&isWhole == 0 || !c.endsWithZero) {
-			return ""
+// checkDecimals returns an error if a column has numbers like 1.204, and nothing in the table shows their decimal sign.
+// In a table with commas between its columns a point is the decimal sign, unless zeros at the end suggest groups of
+// digits, as in a column with 12.000 and 7.
+func (t *table) checkDecimals() error {
+	for i := range t.columns {
+		c := &t.columns[i]
+		f, shown := c.forms, c.comma
+		switch {
+		case !c.isNumber() || t.signs.said != 0 || f&(mayPoint|mayComma) == 0:
+			continue
+		case c.reading.kind == asNumbers && (t.signs.found != 0 || f&(hasPoint|hasComma) != 0):
+			continue
+		case f&mayComma != 0:
+		case t.in.separator == "," && len(t.columns) > 1 && (f&isWhole == 0 || !c.endsWithZero):
+			continue
+		default:
+			shown = c.point
 		}
-		shown = c.point
+		err := fmt.Errorf("%w, or %s to keep it as text", t.hints.ambiguous(c.name, shown), t.hints.option("text", c.name))
+		if t.ambiguous != nil {
+			err = t.ambiguous(c.name, err)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	as, other := "a decimal point", "a thousands separator"
-	if f&mayComma != 0 {
-		as, other = other, "a decimal comma"
-	}
-	return fmt.Sprintf("line %d: %q in the column %q is read as %s, with %s; if it is %s, with %s, add %s (%s confirms this reading)",
-		shown.line, shown.cell, c.name, appendNumber(nil, shown.cell, '.'), as, appendNumber(nil, shown.cell, ','), other,
-		t.hints.option("decimal", ","), t.hints.option("decimal", "."))
+	return nil
+}
+
+// ambiguous returns the error for a number like 1.204.
+func (h *Hints) ambiguous(column string, number example) error {
+	return fmt.Errorf("line %d: %q in the column %q is ambiguous: add %s to read it as %s, %s to read it as %s",
+		number.line, number.cell, column, h.option("decimal", "."), appendNumber(nil, number.cell, '.'),
+		h.option("decimal", ","), appendNumber(nil, number.cell, ','))
 }
 
 // totalWords are the labels of a row with sums.

@@ -32,12 +32,6 @@ func TestTwoReadings(t *testing.T) {
 		hints             Hints
 		other             string
 	}{
-		{"i;q\nA;1.204\nC;7\n", `{"i":"A","q":1.204}`, "if it is 1204, with a thousands separator, add --decimal ,", Hints{Decimal: ','}, `{"i":"A","q":1204}`},
-		{"i\tq\nA\t1.204\n", `{"i":"A","q":1.204}`, "add --decimal ,", Hints{Decimal: ','}, `{"i":"A","q":1204}`},
-		{"q\n1.204\n", `{"q":1.204}`, "add --decimal ,", Hints{Decimal: ','}, `{"q":1204}`},
-		{"i,q\nA,12.000\nC,7\n", `{"i":"A","q":12.000}`, "add --decimal ,", Hints{Decimal: ','}, `{"i":"A","q":12000}`},
-		{"i\tq\nA\t1,204\n", `{"i":"A","q":1204}`, "if it is 1.204, with a decimal comma, add --decimal ,", Hints{Decimal: ','}, `{"i":"A","q":1.204}`},
-		{"i,q\nA,\"1,204\"\n", `{"i":"A","q":1204}`, "(--decimal . confirms", Hints{Decimal: '.'}, `{"i":"A","q":1204}`},
 		{"c\nGood; thanks\nBad; sorry\n", `{"c":"Good; thanks"}`, "add --separator semicolon", semicolon, `{"Good":"Bad","thanks":"sorry"}`},
 		{"c\nGood, thanks\nBad, sorry\n", `{"c":"Good, thanks"}`, "add --separator comma", comma, `{"Good":"Bad","thanks":"sorry"}`},
 		{"c\nAlien, 1979\nUp, 2009\n", `{"c":"Alien, 1979"}`, "add --separator comma", comma, `{"Alien":"Up","1979":2009}`},

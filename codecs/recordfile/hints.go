@@ -150,10 +150,6 @@ func (t *table) notes() []string {
 		c := &t.columns[i]
 		switch {
 		case c.text || len(list) >= maxNotes:
-		case c.reading.kind == asNumbers:
-			if note := t.doubtDecimal(c); note != "" {
-				list = append(list, note)
-			}
 		case c.reading.kind != asText:
 		case c.words == 1 && c.numbers > 0 && c.word.line == t.second && !strings.ContainsAny(c.word.cell, "0123456789"):
 			if !units {
@@ -168,10 +164,6 @@ func (t *table) notes() []string {
 		case c.numbers > 0 && isAccountingNegative(c.word.cell):
 			list = append(list, fmt.Sprintf("line %d: %q is not a number, so the column %q is text; if it is a negative "+
 				"amount, save the file with a minus sign in front of such numbers", c.word.line, c.word.cell, c.name))
-		case c.isNumber():
-			list = append(list, fmt.Sprintf("line %d: %q in the column %q may have a decimal comma or a thousands "+
-				"separator, so the column is text; say which with %s or %s",
-				c.comma.line, c.comma.cell, c.name, t.hints.option("decimal", ","), t.hints.option("decimal", ".")))
 		case c.words > 0 && c.numbers > c.words && strings.ContainsFunc(c.word.cell, unicode.IsLetter):
 			list = append(list, fmt.Sprintf("line %d: %q is not a number, so the column %q is text; if it has codes, add %s",
 				c.word.line, c.word.cell, c.name, t.hints.option("text", c.name)))

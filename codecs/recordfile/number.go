@@ -53,7 +53,7 @@ func truthOf(cell string) string {
 	return ""
 }
 
-// missingWords are the words for a missing value beside numbers, in lower case.
+// missingWords are the words that stand in place of a number, in lower case. Most mean a missing value.
 var missingWords = func() map[string]bool {
 	words := map[string]bool{}
 	for _, word := range strings.Fields(`na n/a n.a. n.a #n/a #na <na> nan -nan null (null) <null> nil none missing unknown

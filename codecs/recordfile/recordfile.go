@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"leat/codecs"
 	"leat/codecs/avrocodec/container"
 	"leat/codecs/parquetfile"
 	"leat/internal/usertext"
@@ -70,11 +71,15 @@ type Options struct {
 	// MarkDeletions adds "__deleted": "true" to the deletions among the changes of a sink or an export, so that they
 	// delete rows of a table. Table says that the records are known to be read as a table.
 	MarkDeletions, Table bool
+	// Ambiguous is called with the error about a column that has numbers like 1.204. If it returns nil, they are read in
+	// one of the possible ways. It may be nil.
+	Ambiguous func(column string, err error) error
 	// Types makes OpenAll read the types of all files first, for Reader.RowType.
 	Types bool
 
-	typed  []string // see column.typed
-	ofSink bool     // the file is a table that a sink has written
+	schema      *codecs.Type // with which the rows are encoded; it may be nil
+	namesFloats bool         // see parquetfile.Reader.NameFloats
+	ofSink      bool         // the file is a table that a sink has written
 }
 
 func (o *Options) isText(column string) bool {
@@ -186,6 +191,7 @@ func openText(text *lookahead, o Options, drained func() bool) (*Reader, error) 
 			return nil, err
 		}
 		if table != nil {
+			table.ambiguous = o.Ambiguous
 			return &Reader{records: table, pauses: pauses}, nil
 		}
 	}

@@ -23,21 +23,23 @@ const sampleBytes = 8<<20 - 1
 // first. If a later row would change how rows before it have been read, the table ends with an error, so that the
 // result never depends on how fast or in which parts a text arrives.
 type table struct {
-	in      *rowReader
-	columns []column
-	hints   Hints
-	signs   signs
-	header  int    // line of the header; 0 if there is none
-	padded  bool   // a space follows every separator
-	forms   []form // of the cells of the last row
-	row     []byte
-	doubts  []string // notes on the layout
-	second  int      // line of the first row if it has no number, and so may belong to the header; else 0
-	total   example  // the first row that may sum up others
-	totals  int      // number of such rows
-	seen    int      // last line that notice has looked at
-	units   unitsRow
-	broken  brokenRows
+	in        *rowReader
+	columns   []column
+	hints     Hints
+	signs     signs
+	header    int    // line of the header; 0 if there is none
+	padded    bool   // a space follows every separator
+	forms     []form // of the cells of the last row
+	row       []byte
+	doubts    []string // notes on the layout
+	second    int      // line of the first row if it has no number, and so may belong to the header; else 0
+	total     example  // the first row that may sum up others
+	totals    int      // number of such rows
+	seen      int      // last line that notice has looked at
+	units     unitsRow
+	broken    brokenRows
+	ambiguous func(column string, err error) error // see Options.Ambiguous
+	checked   bool                                 // checkDecimals has accepted the cells so far
 }
 
 // openTable returns a table that has been read up to the end of its header, or nil if the text is not a table.
@@ -228,6 +230,12 @@ func (t *table) next() ([]byte, error) {
 	if err := t.classify(cells); err != nil {
 		return nil, err
 	}
+	if !t.checked {
+		if err := t.checkDecimals(); err != nil {
+			return nil, err
+		}
+		t.checked = true
+	}
 	t.row = append(t.row[:0], '{')
 	for i := range t.columns {
 		cell := ""
@@ -258,6 +266,7 @@ func (t *table) classify(cells []string) error {
 	if !news {
 		return nil
 	}
+	t.checked = false
 	for i, f := range t.forms {
 		if c := &t.columns[i]; f&^c.forms != 0 {
 			c.learn(strings.TrimSpace(cells[i]), t.at())

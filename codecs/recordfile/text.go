@@ -24,8 +24,10 @@ type textRecords struct {
 	options Options
 	started bool // a record has been read
 	several bool // a line had several records
-	line    int  // line in which the last record begins
-	array   int  // line in which the current array begins; 0 = not in an array
+	// inLines means that the last record was a whole line. Otherwise broken JSON over several lines is an error.
+	inLines bool
+	line    int // line in which the last record begins
+	array   int // line in which the current array begins; 0 = not in an array
 	// vain is the position in the text up to which an unsuccessful search for the end of a value has read. There is no
 	// further search before this position, so that the total time stays in proportion to the length of the text.
 	vain    int64
@@ -80,7 +82,7 @@ func (t *textRecords) next() ([]byte, error) {
 		if err != nil {
 			return nil, t.in.located(err)
 		}
-		t.started = true
+		t.started, t.inLines = true, true
 		if !t.exact {
 			return t.in.takeLine(n), nil
 		}
@@ -98,6 +100,12 @@ func (t *textRecords) giveUp(end int, err error) {
 func (t *textRecords) lineEndsWith(c byte) bool {
 	n, err := t.in.peekLine()
 	return err == nil && endsWith(t.in.ahead()[:n], c)
+}
+
+// standsAlone reports whether only white space follows the bracket at an index in its line, as in indented JSON.
+func (t *textRecords) standsAlone(at int) bool {
+	_, next, ok := t.in.peekText(at + 1)
+	return ok && !t.exact && bytes.IndexByte(t.in.ahead()[at:next], '\n') >= 0
 }
 
 // searches reports whether to look for JSON records that are not single lines.
@@ -132,6 +140,9 @@ func (t *textRecords) object(at int) (record []byte, err error) {
 	value, end, err := t.in.peekValue(at)
 	if err != nil {
 		t.giveUp(end, err)
+		if !t.cut && !t.inLines && t.standsAlone(at) {
+			return nil, fmt.Errorf("the JSON object that begins in line %d is broken: %w", t.line, err)
+		}
 		return nil, nil
 	}
 	next, behind, more := t.in.peekRest(end)
@@ -167,7 +178,7 @@ func (s *lookahead) peekRest(end int) (next byte, index int, more bool) {
 
 // taken returns a value as a record on one line, and consumes the text up to the index behind.
 func (t *textRecords) taken(value json.RawMessage, behind int) ([]byte, error) {
-	t.started = true
+	t.started, t.inLines = true, false
 	t.in.take(behind)
 	if bytes.ContainsAny(value, "\r\n") {
 		t.compact.Reset()
@@ -189,7 +200,8 @@ func (t *textRecords) beginsArray(at int) bool {
 		_, _, follows := t.in.peekText(i + 1)
 		return !follows // an empty file; if other text follows, [] is an invalid record
 	}
-	if first != ']' {
+	isMeant := !t.inLines && (first == '{' && !t.exact || t.standsAlone(at)) // element names the fault if it is broken
+	if first != ']' && !isMeant {
 		_, end, err := t.in.peekValue(i)
 		if err != nil {
 			t.giveUp(end, err)

@@ -103,8 +103,9 @@ func TestArchiveIsReadBack(t *testing.T) {
 func TestWarningsOnIncompleteFolders(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	for _, name := range []string{"spec.json", "plain/a.json", "linked/a.json", "broken/a.json", "delta/a.json",
-		"delta/_delta_log/0.json", "hudi/a.json", "hudi/.hoodie/hoodie.properties"} {
+	for _, name := range []string{"spec.json", "plain/a.json", "linked/a.json", "broken/a.json",
+		"delta/day=1/a.parquet", "delta/_delta_log/0.json", "iceberg/metadata/v1.metadata.json", "hudi/a.json",
+		"hudi/.hoodie/hoodie.properties"} {
 		file := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700),
 			os.WriteFile(file, []byte(`{"name":"r","source":{"topic":"t"}}`), 0o600)); err != nil {
@@ -128,13 +129,40 @@ func TestWarningsOnIncompleteFolders(t *testing.T) {
 		{"linked/more", 2, ""},
 		{"broken", 1, "broken/b.json"},
 		{"broken/*.json", 1, "broken/b.json"},
-		{"delta", 1, "Delta Lake"},
-		{"hudi", 1, "Hudi"},
+		{"delta/**/*.parquet", 1, ""},
 	} {
 		got := leat(t, "", nil, "query", "run", filepath.Join(dir, "spec.json"), "--input", filepath.Join(dir, c.input))
 		if strings.Count(got.out, "\n") != c.rows || strings.Contains(got.err, "warning:") != (c.warning != "") ||
 			!strings.Contains(got.err, c.warning) {
 			t.Errorf("%s gives %+v, want %d rows and the warning %q", c.input, got, c.rows, c.warning)
+		}
+	}
+	for input, format := range map[string]string{
+		"delta": "Delta Lake", "delta/*": "Delta Lake", "delta/day=1": "Delta Lake", "hudi": "Hudi", "iceberg": "Iceberg",
+	} {
+		got := leat(t, "", nil, "query", "run", filepath.Join(dir, "spec.json"), "--input", filepath.Join(dir, input))
+		if got.out != "" || !strings.Contains(got.err, format) || !strings.Contains(got.err, "/**/*.parquet'") {
+			t.Errorf("%s gives %+v, want a refusal", input, got)
+		}
+	}
+}
+
+// TestAmbiguousColumn: 1.204 is refused only if the query reads its column.
+func TestAmbiguousColumn(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	table, spec := filepath.Join(dir, "t.csv"), filepath.Join(dir, "spec.json")
+	for query, want := range map[string]string{
+		`"source":{"topic":"t"},"select":{"n":"n"}`: `{"n":7}`, `"source":{"topic":"t"},"select":{"q":"q"}`: "",
+		`"sql":"SELECT sum(n) AS n FROM t"`: `{"n":7}`, `"sql":"SELECT sum(q) AS q FROM t"`: "", `"source":{"topic":"t"}`: "",
+	} {
+		if err := errors.Join(os.WriteFile(table, []byte("n;q\n7;1.204\n"), 0o600),
+			os.WriteFile(spec, []byte(`{"name":"r",`+query+`}`), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		got := leat(t, "", nil, "query", "run", spec, "--input", "t="+table)
+		if strings.TrimSpace(got.out) != want || strings.Contains(got.err, "ambiguous") != (want == "") {
+			t.Errorf("%s gives %+v", query, got)
 		}
 	}
 }

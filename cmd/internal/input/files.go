@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -59,7 +60,7 @@ func openObject(s *cli.Session, address string) (in io.ReadCloser, size int64, e
 	if err != nil {
 		return nil, 0, openError(err)
 	}
-	return f, f.Size(), nil
+	return f, max(f.Size(), 0), nil
 }
 
 // FullPath returns the absolute name of a file with slashes, and "" for the standard input.
@@ -89,7 +90,11 @@ func Find(s *cli.Session, name string) (files []recordfile.File, err error) {
 		}
 		return nil, err
 	}
-	warnOfTableFormats(s, name, all)
+	if format := tableFormat(s, store, all, pattern); format != "" {
+		return nil, &cli.Error{Exit: cli.ExitFailure, Code: "table_format", Text: fmt.Sprintf("%s has files of a table of "+
+			"%s, whose log Leat does not read: for the present rows, export the table to Parquet; for the rows of all "+
+			"files, even changed and deleted ones, name the pattern '%s'", name, format, store.Address("**/*.parquet"))}
+	}
 	var skipped, links []string
 	anyExtension := pattern && !strings.HasSuffix(address, "*") && !strings.HasSuffix(address, "/")
 	for _, e := range all {
@@ -123,15 +128,36 @@ func Find(s *cli.Session, name string) (files []recordfile.File, err error) {
 	return files, nil
 }
 
-// warnOfTableFormats warns if a folder holds a Delta Lake or Hudi table. Only the table's log says which of its files
-// are current, and Leat does not read that log.
-func warnOfTableFormats(s *cli.Session, name string, all []objectstore.Entry) {
-	for _, format := range []struct{ log, name string }{{"/_delta_log/", "Delta Lake"}, {"/.hoodie/", "Hudi"}} {
-		if slices.ContainsFunc(all, func(e objectstore.Entry) bool { return strings.Contains("/"+e.Name, format.log) }) {
-			s.Warn(fmt.Sprintf("%s has a table of %s, whose log Leat does not read, so rows that were changed or deleted may "+
-				"be among the records; for the present rows, export the table to Parquet first", name, format.name))
+// tableLogs has the formats of tables in which only a log says which files are current. folder has the log, and the
+// name of one of its files contains mark.
+var tableLogs = []struct{ format, folder, mark string }{
+	{"Delta Lake", "_delta_log/", "/_delta_log/"}, {"Hudi", ".hoodie/", "/.hoodie/"},
+	{"Iceberg", "metadata/", ".metadata.json"},
+}
+
+// tableFormat returns the format of a table whose log is among the files found, or "". For a folder like day=1, it also
+// looks in the folder above the partitions.
+func tableFormat(s *cli.Session, store *objectstore.Store, found []objectstore.Entry, pattern bool) string {
+	folder := FullPath(s, store.String())
+	root := folder
+	for strings.Contains(path.Base(root), "=") {
+		root = root[:max(strings.LastIndexByte(root, '/'), 0)]
+	}
+	for _, log := range tableLogs {
+		isLog := func(e objectstore.Entry) bool {
+			return strings.Contains("/"+e.Name, log.mark) && strings.Contains("/"+e.Name, "/"+log.folder)
+		}
+		var above []objectstore.Entry
+		if root != folder && !pattern {
+			if table, err := objectstore.New(root, s.StoreOptions(root)); err == nil {
+				above, _ = table.List(s.Context(), log.folder) // the credentials may not reach that far
+			}
+		}
+		if slices.ContainsFunc(found, isLog) || slices.ContainsFunc(above, isLog) {
+			return log.format
 		}
 	}
+	return ""
 }
 
 // isFolderOrPattern classifies a path or S3 address. several is true if it may be a folder or a glob pattern, and

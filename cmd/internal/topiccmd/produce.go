@@ -147,10 +147,14 @@ func (p *produceOptions) loadFormat(ctx context.Context, s *cli.Session, c *clie
 		return nil
 	}
 	p.rows.schema, p.rows.folders = s.ExpandPath(p.rows.schema), s.ExpandPath(p.rows.folders)
-	if p.format, err = p.rows.load(ctx, c); err == nil && p.ignoreUnknown {
+	if p.format, err = p.rows.load(ctx, c); err != nil {
+		return err
+	}
+	p.format.Strict()
+	if p.ignoreUnknown {
 		p.format.IgnoreUnknown()
 	}
-	return err
+	return nil
 }
 
 // checkHeaders checks the values of --header, and warns if one header has different values.

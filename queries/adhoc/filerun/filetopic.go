@@ -34,6 +34,8 @@ const (
 // have read them. Those that only some have read are kept, about heldBytes of them in memory and the
 // others in a temporary file.
 type fileTopic struct {
+	ambiguous ambiguities
+
 	topic bus.Topic // all records have the time of its creation as their append time
 
 	in *records // of the file, of run

@@ -131,6 +131,9 @@ func Run(ctx context.Context, c Config) (checkpoint.RowCounts, error) {
 	if len(problems) > 0 {
 		return none, problems.Fault()
 	}
+	if err := sources.checkColumns(plan); err != nil {
+		return none, err
+	}
 	if c.Planned != nil {
 		if err := c.Planned(plan); err != nil {
 			return none, err
@@ -167,6 +170,7 @@ func (f *fileTopic) openInput(
 	ctx context.Context, q *plan.Query, input *Input, hints recordfile.Hints, declared []sqltable.Member,
 ) (func(), error) {
 	o := recordfile.Options{Name: input.Name, Path: input.Path, Hints: hints, Types: true}
+	f.ambiguous.early, o.Ambiguous = map[string]error{}, f.ambiguous.report
 	for _, source := range q.Topics() {
 		o.Table = o.Table || source.Topic == input.Topic && source.Table != nil
 	}

@@ -4,10 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"leat/codecs"
 	"leat/codecs/recordfile"
+	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
@@ -18,6 +21,45 @@ func (s fileTopics) check(hints *recordfile.Hints) error {
 		files = append(files, f.in.file)
 	}
 	return hints.Check(files...)
+}
+
+// ambiguities decides which ambiguous columns of an input are errors: those that the query reads. Rows may be read
+// before there is a plan.
+type ambiguities struct {
+	early map[string]error // by column
+	reads func(column string) bool
+}
+
+// report is for recordfile.Options.Ambiguous.
+func (a *ambiguities) report(column string, err error) error {
+	switch {
+	case a.reads == nil:
+		a.early[column] = err
+	case a.reads(column):
+		return err
+	}
+	return nil
+}
+
+// checkColumns returns an error if a plan reads a column that has been found to be ambiguous.
+func (s fileTopics) checkColumns(p *plan.Plan) error {
+	for _, topic := range slices.Sorted(maps.Keys(s)) {
+		a := &s[topic].ambiguous
+		a.reads = func(column string) bool {
+			leads := func(path codecs.Path) bool {
+				return len(path.Steps()) == 0 || strings.EqualFold(path.Steps()[0].Member, column)
+			}
+			return slices.ContainsFunc(p.Sources, func(source plan.Source) bool {
+				return source.Topic == topic && slices.ContainsFunc(source.Paths, leads)
+			})
+		}
+		for _, column := range slices.Sorted(maps.Keys(a.early)) {
+			if a.reads(column) {
+				return fmt.Errorf("read the input of topic %q: %w", topic, a.early[column])
+			}
+		}
+	}
+	return nil
 }
 
 // notes returns warnings about ambiguous input.
