@@ -18,11 +18,13 @@ func TestUpgradedQueriesHavePresentRules(t *testing.T) {
 		members string
 		later   []string
 		want    []string // the last records of the sink
+		stops   bool     // if its records have been deleted
 	}{
 		"produce_time is not null": {
-			members: table + `,"group_by":[{"g":"produce_time > 0"}],"aggregate":{"n":"sum(v)"},"sink":{"topic":"out"}`,
+			members: table + `,"group_by":[{"g":"produce_time >= 0"}],"aggregate":{"n":"sum(v)"},"sink":{"topic":"out"}`,
 			later:   []string{`{"id":1,"v":100}`},
-			want:    []string{`true={"g":true,"n":110}`},
+			want:    []string{`-={"g":true,"n":110}`},
+			stops:   true,
 		},
 		"a null key is written": {
 			stamp:   catalogue.Stamp{Sessions: 1},
@@ -47,6 +49,11 @@ func TestUpgradedQueriesHavePresentRules(t *testing.T) {
 				settle()
 				querytest.Append(t, r.bus, 0, c.later...)
 				settle()
+				if stops := c.stops && isTrimmed; stops != (m.status("q").State == "failed") {
+					t.Fatalf("%s: the status is %+v", name, m.status("q"))
+				} else if stops {
+					return
+				}
 				got := querytest.Records(t, r.bus, "out", 0)
 				querytest.WantRows(t, name, got[max(0, len(got)-len(c.want)):], c.want...)
 			})
