@@ -42,7 +42,6 @@ func joined(q *fakeQuery) {
 		s.LateBytes, s.Now = 11, &status.NowStatus{TimeMs: 1000, DueMs: new(int64(2500))}
 		s.Stale = &monitor.Stale{AgeMs: 1500, Wait: monitor.Wait{Reason: "source_paused"}}
 		s.Waiting = []monitor.Wait{{Reason: "sink"}}
-		s.Patterns = []status.PatternStatus{{Step: "pattern", SkippedAttempts: 8}}
 		s.Sinks = []status.SinkStatus{
 			{Log: "results", Kind: "kv", Name: "n", SinkProgress: status.SinkProgress{Written: 4, Lag: 5, Skipped: 6}},
 		}
@@ -149,7 +148,7 @@ func TestMetricsCount(t *testing.T) {
 		"leat_http_requests_total", "leat_partition_next_offset", "leat_shard_queued_bytes", "leat_ready", "leat_query_rows_total",
 		"leat_query_running", "leat_query_failed", "leat_query_state_bytes", "leat_query_log_bytes", "leat_query_lag_records", "leat_query_lag_seconds",
 		"leat_query_state_memory_bytes", "leat_query_state_disk_bytes", "leat_query_state_misses_total", "leat_query_state_near_limit",
-		"leat_query_state_spilled", "leat_query_skipped_attempts_total", "leat_query_stale_seconds", "leat_query_now_due_seconds", "leat_query_holds", "leat_query_watermark_seconds", "leat_query_waiting", "leat_query_sink_written_total", "leat_query_sink_lag_rows", "leat_query_sink_skipped_total",
+		"leat_query_state_spilled", "leat_query_stale_seconds", "leat_query_now_due_seconds", "leat_query_holds", "leat_query_watermark_seconds", "leat_query_waiting", "leat_query_sink_written_total", "leat_query_sink_lag_rows", "leat_query_sink_skipped_total",
 	} {
 		for _, m := range families[name].GetMetric() {
 			got[seriesOf(name, m)] = m.GetGauge().GetValue() + m.GetCounter().GetValue()
@@ -172,7 +171,6 @@ func TestMetricsCount(t *testing.T) {
 		"leat_query_sink_written_total results q":                                 4,
 		"leat_query_sink_lag_rows results q":                                      5,
 		"leat_query_sink_skipped_total results q":                                 6,
-		"leat_query_skipped_attempts_total q pattern":                             8,
 		"leat_query_running q":                                                    1,
 		"leat_query_failed q":                                                     0,
 		"leat_query_state_bytes q":                                                7,

@@ -29,8 +29,6 @@ func queryMetrics() []metric {
 		{"leat_query_sink_lag_rows", "gauge", sink, "Rows that the sink has yet to write."},
 		{"leat_query_sink_skipped_total", "counter", sink, "Rows that the sink could not write, and has passed over."},
 		{"leat_query_sink_written_total", "counter", sink, "Rows that the sink has written."},
-		{"leat_query_skipped_attempts_total", "counter", []string{"query", "step"},
-			"Rows that might have begun a match of a pattern, but whose key had too many attempts."},
 		{"leat_query_stale_seconds", "gauge", []string{"query", "reason"},
 			"Age of a stale result; absent while the result is fresh."},
 		{"leat_query_state_bytes", "gauge", query,
@@ -88,9 +86,6 @@ func (c *collector) collectQueries(out samples) {
 		for _, reason := range monitor.WaitReasons() {
 			waits := slices.ContainsFunc(q.Waiting, func(w monitor.Wait) bool { return w.Reason == reason })
 			out.add("leat_query_waiting", float64(oneIf(waits)), q.Name, reason)
-		}
-		for _, p := range q.Patterns {
-			out.add("leat_query_skipped_attempts_total", float64(p.SkippedAttempts), q.Name, p.Step)
 		}
 		for _, s := range q.Sinks {
 			out.add("leat_query_sink_lag_rows", float64(s.Lag), q.Name, string(s.Log))

@@ -23,6 +23,8 @@ type tester struct {
 	values     codecs.Columns // the first columns of batch; they have no cells unless a condition reads them
 	width      int            // of values
 	readValues bool
+	// fields are the columns of batch that the conditions read. There are none if a condition reads only values.
+	fields []int
 
 	batch    dataflow.Batch // has the columns that Config describes
 	holds    []uint32       // by row: a bit for each condition that reads no values and is true
@@ -39,6 +41,15 @@ func newTester(c *Config) tester {
 		t.conditions = append(t.conditions, *c.Clear)
 	}
 	t.readValues = slices.ContainsFunc(t.conditions, func(c Condition) bool { return c.ReadsValues })
+	for _, condition := range t.conditions {
+		if condition.ReadsValues && len(condition.Inputs) == 0 {
+			t.fields = nil
+			break
+		}
+		for _, input := range condition.Inputs {
+			t.fields = append(t.fields, t.width+input)
+		}
+	}
 	t.values.Reset(0, t.width)
 	return t
 }
@@ -81,6 +92,27 @@ func (t *tester) testRows(condition int, rows []int32) {
 			t.failures[int(row)] = reason
 		}
 	}
+}
+
+// isUnrelated reports whether a row has none of the fields that the conditions read, and no condition asks for that.
+// Such a row is another kind of reading, and says nothing about the attempts or the alarm of its key.
+func (t *tester) isUnrelated(row int) bool {
+	if t.holds[row] != 0 {
+		return false
+	}
+	for _, column := range t.fields {
+		if !t.batch.Columns.Cols[column].Value(row).IsNull() {
+			return false
+		}
+	}
+	for i := 0; i < len(t.conditions) && len(t.fields) > 0; i++ {
+		if t.conditions[i].ReadsValues {
+			if holds, _ := t.evaluate(i, row); holds { // the values are still missing
+				return false
+			}
+		}
+	}
+	return len(t.fields) > 0
 }
 
 // evaluate tests a row. If the condition fails, it returns the reason for the dead letter.

@@ -10,7 +10,8 @@ import (
 const (
 	MaxSteps  = 16
 	MaxValues = 64 // of all steps together
-	// MaxAttempts is the number of attempts that one key can have at a time. Further rows begin none.
+	// MaxAttempts is the number of attempts that one key can have at a time. Further rows begin none, and the
+	// operator fails if one of those might have been a match.
 	MaxAttempts = 1000
 )
 
@@ -36,7 +37,7 @@ type Config struct {
 	Names []string
 	// NoValues are the values in a row that clears the alarm of another version, see Correct. The default is null.
 	NoValues []codecs.Value
-	// Step is the ID of the step in the plan, for warnings.
+	// Step is the ID of the step in the plan, for errors.
 	Step string
 
 	Partitions int   // number of source partitions, 0 after an exchange
@@ -62,6 +63,7 @@ type Condition struct {
 	Expr dataflow.Expr // returns a Bool; nil holds for every row
 	// ReadsValues means that the result depends on the attempt, because Expr reads values of earlier steps.
 	ReadsValues bool
+	Inputs      []int // the indexes in Config.Inputs that Expr reads
 }
 
 // The states of an alarm.
@@ -85,6 +87,19 @@ func (c *Config) attemptMs() int64 {
 		return c.ForMs
 	}
 	return c.WithinMs
+}
+
+// finalStep returns the step whose required rows complete an attempt at once, or -1 if only a further row or the
+// deadline does. An alarm does not wait for optional rows, because it would then fire when its cause is over.
+func (c *Config) finalStep() int {
+	last := len(c.Steps) - 1
+	if c.ForMs > 0 || c.Clear == nil && c.Steps[last].Repeats {
+		return -1
+	}
+	for c.Steps[last].Rows == 0 {
+		last--
+	}
+	return last
 }
 
 // emitsAtDeadlines reports whether a deadline can cause output. If a condition reads values, an attempt can overtake an

@@ -23,6 +23,19 @@ type fold struct {
 // size returns the number of attempts of the key.
 func (k *keyState) size() int { return len(k.attempts) + k.fold.count }
 
+// secondDeadline returns the deadline of the attempt that follows the first, or MaxTime.
+func (k *keyState) secondDeadline() dataflow.Time {
+	switch {
+	case k.fold.count > 0:
+		r := entry.Reader{Src: k.fold.text}
+		r.Byte()
+		return k.fold.base + dataflow.Time(r.Varint())
+	case len(k.attempts) > 1:
+		return k.attempts[1].deadline
+	}
+	return dataflow.MaxTime
+}
+
 // maxFoldedBytes is the stored size of an attempt up to which its run is folded. Decoding a larger one takes little
 // more time than copying it, and its segment may double its size.
 const maxFoldedBytes = 1 << 10

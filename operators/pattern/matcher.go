@@ -22,8 +22,9 @@ type matcher struct {
 	timers timers
 	outbox *outbox
 
-	work    int   // the rows and deadlines since the caller has reset it
-	skipped int64 // the attempts that MaxAttempts has prevented and that might have won, since the caller has reset it
+	finalStep int  // see Config.finalStep
+	work      int  // the rows and deadlines since the caller has reset it
+	hasLost   bool // MaxAttempts has prevented an attempt that might have won, so the state must not be stored
 
 	row      int    // the current row of the batch
 	holds    uint32 // tester.holds of that row
@@ -52,7 +53,7 @@ func newMatcher(c *Config, out *outbox) (*matcher, error) {
 	}
 	return &matcher{
 		config: c, steps: all, tester: newTester(c), keys: keys{steps: all}, timers: timers{blocks: keyed.NewMultimap()},
-		outbox: out,
+		outbox: out, finalStep: c.finalStep(),
 	}, nil
 }
 
@@ -66,7 +67,7 @@ func (m *matcher) match(b *dataflow.Batch, inputs []codecs.Column) (dead []opera
 		}
 		m.row, m.holds, m.prepared = row, m.tester.holds[row], 0
 		reason := m.prepareRow()
-		if reason == "" {
+		if reason == "" && !m.tester.isUnrelated(row) {
 			reason = m.apply(m.keyOf(row), t)
 		}
 		if reason != "" {
@@ -179,9 +180,9 @@ func (m *matcher) test(condition int, a *attempt) (holds bool, reason string) {
 	return m.tester.evaluateWith(condition, m.row, m.values)
 }
 
-// planMoves sets m.moves. It ends the run of the key unless that takes the row.
+// planMoves sets m.moves. It ends the run of the key unless that takes the row and stays incomplete.
 func (m *matcher) planMoves(k *keyState) (reason string) {
-	if k.run > 0 && m.holds&(1<<k.attempts[0].step) == 0 {
+	if k.run > 0 && (m.holds&(1<<k.attempts[0].step) == 0 || m.isLastRow(&k.attempts[0], k.attempts[0].step)) {
 		m.keys.endRun(k)
 	}
 	m.moves = m.moves[:0]
@@ -220,11 +221,13 @@ func (m *matcher) moveOf(a *attempt) (to int, reason string) {
 
 // isLastRow reports whether an attempt is complete once the given step has taken the current row.
 func (m *matcher) isLastRow(a *attempt, step int) bool {
-	if step != len(m.steps)-1 || m.steps[step].Repeats || m.config.ForMs > 0 {
+	switch {
+	case m.finalStep < 0 || step < m.finalStep:
 		return false
-	}
-	if step == a.step {
-		return a.count+1 == m.steps[step].Rows
+	case step > m.finalStep: // the attempt is older than an edit that has made the pattern an alarm
+		return true
+	case step == a.step:
+		return a.count+1 >= m.steps[step].Rows
 	}
 	return m.steps[step].Rows == 1
 }
@@ -282,7 +285,7 @@ func (m *matcher) begin(k *keyState, deadline dataflow.Time) {
 		k.attempts[n-1].skipped++
 		return
 	case k.size() >= MaxAttempts:
-		m.skipped++
+		m.hasLost = true
 		return
 	}
 	k.attempts = append(k.attempts, attempt{deadline: deadline})
@@ -304,6 +307,7 @@ func (m *matcher) limitDeadlines(k *keyState, latest dataflow.Time) {
 
 // take adds the current row to a step of an attempt.
 func (m *matcher) take(k *keyState, a *attempt, step int) {
+	isLast := m.isLastRow(a, step)
 	m.goTo(k, a, step)
 	s := &m.steps[step]
 	if s.list != nil {
@@ -313,9 +317,10 @@ func (m *matcher) take(k *keyState, a *attempt, step int) {
 		s.list.Add(s.groups, a.slot, s.operands)
 	}
 	a.count = min(a.count+1, max(s.Rows, 1))
-	if !s.Repeats && a.count == s.Rows {
+	if isLast {
+		m.complete(k, a)
+	} else if !s.Repeats && a.count == s.Rows {
 		m.goTo(k, a, step+1)
-		a.matched = a.step == len(m.steps) && m.config.ForMs == 0
 	}
 }
 
@@ -346,6 +351,7 @@ func (m *matcher) complete(k *keyState, a *attempt) {
 // settle emits the matched attempts of a key that no longer have an earlier one. For an alarm, that is only the first.
 func (m *matcher) settle(key []byte, k *keyState, t dataflow.Time) {
 	for !k.firing && len(k.attempts) > 0 && k.attempts[0].matched {
+		m.hasLost = m.hasLost || string(k.attempts[0].failure) == standIn
 		m.outbox.add(t, changeFiring, key, &k.attempts[0])
 		if k.firing = m.config.Clear != nil; k.firing {
 			m.steps.dropFrom(k, 1)
@@ -426,8 +432,10 @@ func (m *matcher) reachDeadlines(key []byte, k *keyState, t dataflow.Time) {
 			m.steps.endRun(k)
 			m.steps.dropFrom(k, 1)
 			m.complete(k, &k.attempts[0])
+		case first.skipped > 0:
+			first.deadline = max(t, min(k.secondDeadline(), k.last.Plus(m.config.attemptMs())))
+			first.skipped, first.failure = 0, []byte(standIn)
 		default:
-			m.skipped += first.skipped
 			m.steps.dropFirst(k)
 		}
 		m.settle(key, k, t)

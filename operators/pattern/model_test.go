@@ -166,9 +166,11 @@ func (p testPattern) follow(rows []testRow, first int) (o outcome) {
 		end++
 	}
 	o.next, o.matches = first, true
-	for _, s := range p.steps {
+	isRequired, repeats := func(s testStep) bool { return s.rows > 0 }, false
+	for i, s := range p.steps {
 		from := o.next
-		for o.next < end && (s.repeats || o.next-from < s.rows) && s.when.holds(rows[o.next], o.values) {
+		repeats = s.repeats && (p.clear == nil || p.forMs > 0 || slices.ContainsFunc(p.steps[i+1:], isRequired))
+		for o.next < end && (repeats || o.next-from < s.rows) && s.when.holds(rows[o.next], o.values) {
 			o.next++
 		}
 		if o.matches = o.next-from >= s.rows; !o.matches {
@@ -177,7 +179,7 @@ func (p testPattern) follow(rows []testRow, first int) (o outcome) {
 		o.values = append(o.values, s.values(rows[from:o.next])...)
 	}
 	switch {
-	case o.matches && p.forMs == 0 && !p.steps[len(p.steps)-1].repeats:
+	case o.matches && p.forMs == 0 && !repeats:
 		o.at = moment{rows[o.next-1].t, o.next - 1, false}
 	case o.next == end:
 		o.at = moment{deadline, end, true}

@@ -17,10 +17,9 @@
 package pattern
 
 import (
-	"fmt"
-
 	"leat/dataflow"
 	"leat/dataflow/keyed"
+	"leat/internal/fault"
 	"leat/operators/held"
 )
 
@@ -41,7 +40,6 @@ type Pattern struct {
 	inbox   inbox
 	matcher *matcher
 	outbox  outbox
-	skips   bool // MaxAttempts has prevented an attempt that might have won
 
 	corrections []Correction // pending alarm rows from Correct
 	fallback    dataflow.Time
@@ -81,7 +79,11 @@ func (p *Pattern) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool,
 			return false, err
 		}
 		p.matcher.keys.tidy()
-		p.countSkipped(out)
+	}
+	if p.matcher.hasLost {
+		return false, fault.New(fault.Unprocessable, "row_failed", `a key in step %q had more than %d attempts at once, `+
+			`and one that was not kept may match: make the "when" of the first step stricter, add a field to "by", or `+
+			`shorten "within" or "for"`, p.config.Step, MaxAttempts)
 	}
 	if p.outbox.isEmpty() {
 		return done, nil
@@ -125,13 +127,6 @@ func (p *Pattern) workOfSlice() int {
 	return int(max(minSliceWork, min(sliceWork, sliceBytes*n/bytes)))
 }
 
-// countSkipped reports and resets matcher.skipped.
-func (p *Pattern) countSkipped(out dataflow.Emitter) {
-	p.skips = p.skips || p.matcher.skipped > 0
-	dataflow.AddUnmatched(out, [2]int64{p.matcher.skipped})
-	p.matcher.skipped = 0
-}
-
 // released passes the rows that the inbox releases to the matcher.
 type released struct {
 	inboxEmitter
@@ -160,20 +155,6 @@ func (p *Pattern) NextWatermark() dataflow.Time {
 		next = min(next, p.matcher.timers.firstTime())
 	}
 	return next
-}
-
-// CountedInputs implements dataflow.UnmatchedCounter. It counts the rows that MaxAttempts kept from beginning an
-// attempt that might have won.
-func (p *Pattern) CountedInputs() int { return 1 }
-
-// Warnings implements dataflow.Warner.
-func (p *Pattern) Warnings() (lasting, pending []string) {
-	if !p.skips {
-		return nil, nil
-	}
-	return []string{fmt.Sprintf(`a key in step %q had %d attempts at once, so further rows began none and matches may `+
-		`be missing: make the "when" of the first step stricter, add a field to "by", or shorten "within" or "for"`,
-		p.config.Step, MaxAttempts)}, nil
 }
 
 // Spaces implements dataflow.Keyed.

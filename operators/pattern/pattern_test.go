@@ -150,9 +150,9 @@ func TestHotKey(t *testing.T) {
 	r.expect("[0 51000 0] at 60000")
 }
 
-// TestWarningOfSkippedAttempts: there is a warning only if an attempt beyond MaxAttempts might have won. Each pattern
-// gets 1,500 failures, a restart, and a row of another kind.
-func TestWarningOfSkippedAttempts(t *testing.T) {
+// TestTooManyAttempts: the operator fails only if an attempt beyond MaxAttempts might have won. Each pattern gets 1,500
+// failures, a restart, and a row of another kind.
+func TestTooManyAttempts(t *testing.T) {
 	t.Parallel()
 	failures := testStep{when: isFail, rows: 1, repeats: true}
 	alarm := testPattern{forMs: 5000, withinMs: 5000, clear: &isOK, steps: []testStep{failures}}
@@ -163,26 +163,37 @@ func TestWarningOfSkippedAttempts(t *testing.T) {
 		pattern testPattern
 		at      dataflow.Time // of the last row
 		kind    int
-		warns   bool
+		fails   bool
 	}{
-		"the first attempt wins":     {breakIns(5000), 2000, 1, false},
-		"a row ends all attempts":    {breakIns(5000), 2000, 2, false},
-		"a kept attempt wins":        {breakIns(5000), 5500, 1, false},
-		"a skipped one would win":    {breakIns(5000), 6200, 1, true},
-		"the attempts differ":        {readsValues, 2000, 2, true},
-		"an alarm":                   {alarm, 6200, 1, false},
-		"an absence after many rows": {absence, 6200, 1, false},
+		"the first attempt wins":      {breakIns(5000), 2000, 1, false},
+		"a row ends all attempts":     {breakIns(5000), 2000, 2, false},
+		"a kept attempt wins":         {breakIns(5000), 5500, 1, false},
+		"a skipped one would win":     {breakIns(5000), 6200, 1, true},
+		"the skipped ones expire":     {breakIns(5000), 6500, 1, false},
+		"a row ends the skipped ones": {breakIns(5000), 6200, 2, false},
+		"the attempts differ":         {readsValues, 2000, 2, true},
+		"an alarm":                    {alarm, 6200, 1, false},
+		"an absence after many rows":  {absence, 6200, 1, false},
 	} {
 		r := newRig(t, c.pattern.plainConfig(), nil)
 		r.text = func(testRow) string { return "" }
-		r.giveKinds(0, 1500, 0)
-		before, _ := r.Op.Warnings()
-		r.Commit(false)
-		r.Restart(true)
-		r.giveKinds(c.at, 1, c.kind)
-		r.finish()
-		if after, _ := r.Op.Warnings(); (before != nil || after != nil) != c.warns {
-			t.Errorf("%s: the warnings are %q and %q", name, before, after)
+		rows := make([]testRow, 1500)
+		for i := range rows {
+			rows[i] = testRow{t: dataflow.Time(i), offset: i}
+		}
+		r.give(append(rows, testRow{t: c.at, offset: len(rows), kind: c.kind})...)
+		var err error
+		for _, w := range []dataflow.Time{1500, c.at, dataflow.MaxTime} {
+			for done := false; !done && err == nil; {
+				done, err = r.Op.OnWatermark(w, r)
+			}
+			if err == nil {
+				r.Commit(false)
+				r.Restart(true)
+			}
+		}
+		if (err != nil) != c.fails || c.fails && r.lines != nil {
+			t.Errorf("%s: the error is %v, and the rows are %q", name, err, r.lines)
 		}
 	}
 }

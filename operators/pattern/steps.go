@@ -21,8 +21,8 @@ type attempt struct {
 	count int64
 	// matched means that the attempt is a match, unless an earlier attempt becomes one.
 	matched bool
-	// skipped is the number of later attempts that MaxAttempts has prevented, and that this one leads. They could have
-	// won only after this one's deadline.
+	// skipped is the number of later attempts that MaxAttempts has prevented, and that this one leads. They could win
+	// only after this one's deadline, so it then becomes their stand-in.
 	skipped int64
 
 	// slot has the accumulators of the current step, if count is positive and the step has values.
@@ -33,6 +33,10 @@ type attempt struct {
 	values  []byte // the results of the ended steps, as package entry writes them; the bytes never change
 	failure []byte // why one of them could not be computed; empty if all could
 }
+
+// standIn is the failure of an attempt that has outlived its deadline in place of those that it leads. It lasts as long
+// as any of them, and matches if any of them would, but lacks their values. The text is stored.
+const standIn = "the key had too many attempts"
 
 // step is a Step with the accumulators of all attempts in memory that are in it.
 type step struct {

@@ -86,8 +86,15 @@ func (p *patternStep) condition(e *expr.Expr) pattern.Condition {
 	if e == nil {
 		return pattern.Condition{}
 	}
-	isValue := func(column int) bool { return column < len(p.values) }
-	return pattern.Condition{Expr: e.Filter(), ReadsValues: slices.ContainsFunc(e.Columns(), isValue)}
+	c := pattern.Condition{Expr: e.Filter()}
+	for _, column := range e.Columns() {
+		if column < len(p.values) {
+			c.ReadsValues = true
+		} else {
+			c.Inputs = append(c.Inputs, column-len(p.values))
+		}
+	}
+	return c
 }
 
 func (p *patternStep) build(b *builder) error {

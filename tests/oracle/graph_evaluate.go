@@ -23,7 +23,7 @@ type GraphOutcome struct {
 	Largest int   // number of rows of the largest stage or join
 	// Behind is set if a join has used a row that is behind its watermark as a version of a table.
 	Behind bool
-	// Unmatched has joinProgress.unmatched for each join of streams, and the skipped attempts of each pattern.
+	// Unmatched has joinProgress.unmatched for each join of streams.
 	Unmatched []string
 
 	stages map[*Stage]flow // the rows of each stage

@@ -41,7 +41,6 @@ func (e *graphEvaluation) stage(s *Stage) flow {
 	}
 	if s.Pattern != nil {
 		f = at.pattern(f)
-		e.out.Unmatched = append(e.out.Unmatched, "[0]") // no key has enough rows to skip an attempt
 	}
 	switch {
 	case s.grouped():

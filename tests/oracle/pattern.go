@@ -53,6 +53,20 @@ func (p *Pattern) readsValues(e *Expr) bool {
 		slices.ContainsFunc(p.values(), func(a Aggregate) bool { return a.Name == e.Text }))
 }
 
+// fieldsOf returns the fields of the rows that a condition reads.
+func (p *Pattern) fieldsOf(e *Expr) (fields []*Expr) {
+	switch {
+	case e == nil:
+		return nil
+	case e.Op == "field" && !p.readsValues(e):
+		return []*Expr{e}
+	}
+	for _, arg := range e.Args {
+		fields = append(fields, p.fieldsOf(arg)...)
+	}
+	return fields
+}
+
 // members returns the names of the members of a match.
 func (p *Pattern) members() (names []string) {
 	for _, k := range p.By {

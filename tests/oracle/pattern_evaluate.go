@@ -57,7 +57,7 @@ func (at steps) pattern(f flow) flow {
 		}
 		if k, row := byKey[key], (patternRow{moment{r.t, i + 1}, r.record}); k.refuses(row) {
 			at.dead(r, "pattern")
-		} else {
+		} else if !k.passesOver(row) {
 			k.rows = append(k.rows, row)
 		}
 	}
@@ -76,10 +76,37 @@ func (at steps) pattern(f flow) flow {
 	return matches
 }
 
+// passesOver reports whether a row has none of the fields that the conditions read, and none of them holds for it.
+func (k keyRows) passesOver(r patternRow) bool {
+	p, fields := k.at(r.t), 0
+	var conditions []*Expr
+	if p.Clear != nil {
+		conditions = append(conditions, p.Clear)
+	}
+	for _, s := range p.Steps {
+		conditions = append(conditions, s.When)
+	}
+	for _, c := range conditions {
+		read := p.fieldsOf(c)
+		isPresent := func(e *Expr) bool { return r.record.field(e).kind > null }
+		if c == nil || len(read) == 0 && p.readsValues(c) || slices.ContainsFunc(read, isPresent) {
+			return false
+		}
+		if v, err := c.condition(func(*Expr) value { return value{} }); err == nil && v.isTrue() {
+			return false
+		}
+		fields += len(read)
+	}
+	return fields > 0
+}
+
 // refuses reports whether an expression fails for the next row of a key. A condition that reads values is tested for
 // each attempt, except those that overlap with an earlier one that is complete.
 func (k keyRows) refuses(r patternRow) bool {
-	k.rows, k.watermark = append(slices.Clip(k.rows), r), r.t
+	if !k.passesOver(r) {
+		k.rows = append(slices.Clip(k.rows), r)
+	}
+	k.watermark = r.t
 	for _, open := k.changes(); open < len(k.rows); open++ {
 		if a := k.try(open); a.matched {
 			open = a.end - 1
@@ -182,17 +209,18 @@ func (k *keyRows) try(first int) attempt {
 		if !s.Repeats && len(a.taken[step]) == s.Rows {
 			step++
 		}
-		if step == len(k.Steps) && k.For == 0 {
+		if k.For == 0 && (step == len(k.Steps) || k.at(r.t).Clear != nil && k.hasRequiredRows(a)) {
 			return decide(true, r.moment)
 		}
 	}
 	if deadline > k.watermark {
 		return a
 	}
-	for step < len(k.Steps) && len(a.taken[step]) >= k.Steps[step].Rows {
-		step++
-	}
-	return decide(step == len(k.Steps), moment{t: deadline})
+	return decide(k.hasRequiredRows(a), moment{t: deadline})
+}
+
+func (k *keyRows) hasRequiredRows(a attempt) bool {
+	return slices.EqualFunc(a.taken, k.Steps, func(rows []entry, s *PatternStep) bool { return len(rows) >= s.Rows })
 }
 
 // holds reports whether a row satisfies a condition, which may read the values of the steps that have taken rows.

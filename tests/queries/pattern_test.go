@@ -10,7 +10,6 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/manage"
-	"leat/queries/manage/status"
 	"leat/queries/querytest"
 )
 
@@ -361,21 +360,56 @@ func TestReadersOfAPattern(t *testing.T) {
 	})
 }
 
-// TestSkippedAttempts: the status counts the rows that the limit on attempts may cost a match, and warns, also on
-// another node.
-func TestSkippedAttempts(t *testing.T) {
+// TestTooManyAttempts: a pattern fails instead of losing a match, and runs again with a stricter first step.
+func TestTooManyAttempts(t *testing.T) {
 	t.Parallel()
+	const spec = `{"name":"q","source":` + timedInput + `,"pattern":{"within":10,"steps":[` +
+		`{"when":"v > 90","at_least":1,"values":{"since":"first(t)"}},{"when":"v < 0"}]}}`
 	synctest.Test(t, func(t *testing.T) {
-		b := querytest.Bus(t, append(slices.Repeat(readings("a", 0, 95), 1007), readings("b", 10, 0, 11, 0)...))
-		m := startManager(t, b, "one")
-		m.create(strings.Replace(ovenSpec, `}}]`, `}},{"when":"v < 0"}]`, 1))
-		m.stop()
-		m = startManager(t, b, "two")
+		records := append(slices.Repeat(readings("a", 0, 95), 1000), readings("a", 5, 99, 12, -1, 20, 0)...)
+		m := startManager(t, querytest.Bus(t, records), "one")
 		defer m.stop()
-		s := m.status("q")
-		if want := []status.PatternStatus{{Step: "pattern", SkippedAttempts: 7}}; !slices.Equal(s.Patterns, want) ||
-			s.Joins != nil || !strings.Contains(strings.Join(s.Warnings, "\n"), "1000 attempts") {
-			t.Errorf("the status has the patterns %+v, the joins %+v and the warnings %q", s.Patterns, s.Joins, s.Warnings)
+		m.create(spec)
+		if s := m.status("q"); s.State != "failed" || !strings.Contains(fmt.Sprint(s.Error), "1000 attempts") {
+			t.Errorf("the query is %s, with the error %v", s.State, s.Error)
+		}
+		m.mustEdit(strings.Replace(spec, "v > 90", "v > 95", 1))
+		m.wantResults(`{"since":5}`)
+	})
+}
+
+// TestAlarmsOverMixedReadings: an alarm fires with its last required row, and rows without the tested fields are passed
+// over unless a condition takes them.
+func TestAlarmsOverMixedReadings(t *testing.T) {
+	t.Parallel()
+	records := []string{
+		`{"t":1,"v":95}`, `{"t":2,"h":40}`, `{"t":3,"v":96}`, `{"t":4,"v":null}`, `{"t":5,"v":97}`, `{"t":6,"v":98}`,
+		`{"t":7,"h":41}`, `{"t":9,"h":42}`, `{"t":20,"v":70}`,
+	}
+	const hot = `{"when":"v > 90","values":{"n":"count()"},"at_least":`
+	alarm := func(n int, end string) string {
+		return fmt.Sprintf(`{"n":%d,"state":"firing"} {"n":%[1]d,"state":%q}`, n, end)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		m := startManager(t, querytest.Bus(t, records), "one")
+		defer m.stop()
+		for members, want := range map[string]string{
+			`"within":99,"clear":"v < 80","steps":[` + hot + `3}]`:                               alarm(3, "cleared"),
+			`"within":99,"clear":"v < 80","steps":[` + hot + `2},{"when":"v > 0","at_least":0}]`: alarm(2, "cleared"),
+			`"within":99,"for":8,"clear":"v < 80","steps":[` + hot + `1}]`:                       alarm(4, "cleared"),
+			`"within":12,"clear":"v < 80","steps":[` + hot + `3}]`:                               alarm(3, "expired"),
+
+			`"within":99,"steps":[` + hot + `4}]`:                                `{"n":4}`,
+			`"within":99,"steps":[` + hot + `1},{"when":"v < n * 20"}]`:          `{"n":4}`,
+			`"within":99,"steps":[` + hot + `1},{"when":"coalesce(v, 0) == 0"}]`: `{"n":1} {"n":1} {"n":2}`,
+			`"within":99,"steps":[` + hot + `1},{"when":"n > 1"}]`:               `{"n":2}`,
+			`"within":99,"steps":[` + hot + `1},{}]`:                             `{"n":1} {"n":1} {"n":2}`,
+
+			`"within":99,"steps":[{"when":"v > 90 and offset() >= 0","at_least":3}]`: ``,
+		} {
+			if got, _ := m.previewText(`"source":` + timedInput + `,"pattern":{` + members + `}`); got != want {
+				t.Errorf("%s\ngives %s\nwant  %s", members, got, want)
+			}
 		}
 	})
 }

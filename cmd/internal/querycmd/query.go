@@ -242,7 +242,9 @@ func printQuery(w io.Writer, q *client.Query) error {
 		fmt.Fprintf(w, "warning: %s\n", howto.Commands(warning))
 	}
 	fmt.Fprintf(w, "rows: %s\nstate: %s\n", formatRowCounts(q.Rows), stateText(q))
-	printStepCounts(w, q)
+	for _, j := range q.Joins {
+		fmt.Fprintln(w, unmatchedText(j))
+	}
 	if now := q.Now; now != nil && now.DueMs != nil {
 		fmt.Fprintf(w, "now(): %s; the next row enters or leaves at %s\n", output.Time(now.TimeMs), output.Time(*now.DueMs))
 	} else if now != nil {
@@ -285,18 +287,6 @@ func printQuery(w io.Writer, q *client.Query) error {
 		g.Add(sources[i], p.Partition, p.Offset, p.Lag, watermark, holds)
 	}
 	return g.Write(w)
-}
-
-// printStepCounts prints the status lines with the counters of joins and patterns.
-func printStepCounts(w io.Writer, q *client.Query) {
-	for _, j := range q.Joins {
-		fmt.Fprintln(w, unmatchedText(j))
-	}
-	for _, p := range q.Patterns {
-		if p.SkippedAttempts > 0 {
-			fmt.Fprintf(w, "rows that began no attempt in %s: %s\n", p.Step, usertext.Thousands(p.SkippedAttempts))
-		}
-	}
 }
 
 // unmatchedText returns the status line that says how many rows of a join have found no match.

@@ -2055,10 +2055,6 @@ export interface components {
             };
             outdated?: string;
             partitions: components["schemas"]["QueryProgress"][];
-            patterns?: {
-                skipped_attempts: number;
-                step: string;
-            }[];
             readers?: string[];
             rebuild?: components["schemas"]["QueryStatus"];
             restoring?: boolean;

@@ -3,7 +3,9 @@ package status
 import (
 	"maps"
 	"slices"
+	"strings"
 
+	"leat/queries/spec"
 	"leat/queries/stored/checkpoint"
 )
 
@@ -19,7 +21,7 @@ type JoinStatus struct {
 func joinStatus(saved *checkpoint.Checkpoint) (joins []JoinStatus) {
 	for _, step := range slices.Sorted(maps.Keys(saved.Steps)) {
 		rows := saved.Steps[step].Unmatched
-		if len(rows) == 0 || isPatternStep(step) {
+		if len(rows) == 0 || strings.HasSuffix("."+step, "."+spec.PatternStepID) { // patterns used to store a count here
 			continue
 		}
 		// Clamp to 0: a join that is emitting rows from disk may decrement a count before incrementing it.

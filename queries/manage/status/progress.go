@@ -37,7 +37,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *che
 		s.State = runner.StateCompleted
 	}
 	s.Rows, s.StateSize, s.Warnings = saved.Rows, stateSize(saved, s.State == runner.StateRunning), saved.Warnings
-	s.Joins, s.Patterns = joinStatus(saved), patternStatus(saved)
+	s.Joins = joinStatus(saved)
 	if n := saved.Rows.AllDead(); n > 0 {
 		s.Warnings = append(slices.Clip(s.Warnings), fmt.Sprintf(
 			"no row has been written, and %d have failed: the dead letters show why", n))

@@ -36,7 +36,6 @@ type Status struct {
 	Rows       checkpoint.RowCounts `json:"rows"`
 	Partitions []PartitionStatus    `json:"partitions"`
 	Joins      []JoinStatus         `json:"joins,omitempty"`
-	Patterns   []PatternStatus      `json:"patterns,omitempty"`
 	// CatchingUp is present while a query over tables is catching up. The query first processes its backlog without
 	// emitting results, and then emits the accumulated rows.
 	CatchingUp *checkpoint.CatchUp `json:"catching_up,omitempty"`
