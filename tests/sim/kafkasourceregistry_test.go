@@ -83,6 +83,50 @@ func (s *registryScene) sendValue(topic, value string) {
 	s.send(&kgo.Record{Topic: topic, Value: []byte(value)})
 }
 
+// wantValues waits until the copy of a topic has these values.
+func (s *registryScene) wantValues(topic string, want ...string) {
+	for i, r := range committedRecords(s.Cluster, "prod."+topic, len(want)) {
+		if string(r.Value) != want[i] {
+			s.Must(fmt.Errorf("record %d of %s has become %q, want %q", i, topic, r.Value, want[i]))
+		}
+	}
+}
+
+// TestKafkaSourceWithBinaryValues: only an ID of the topic is replaced. Other values are unchanged, or they wait.
+func TestKafkaSourceWithBinaryValues(t *testing.T) {
+	testRegistryScene(t, 1, func(t *testing.T, s *registryScene) {
+		for _, name := range strings.Fields("a b c d e f") {
+			registerSchema(s.Cluster, name+"-value", avroOfLongs(name), "")
+		}
+		other := registerSchema(s.registry, "orders-value", avroOfLongs("n"), "")
+		ofType := registerSchema(s.registry, "shop.Thing", avroOfLongs("x", "n"), "")
+		const local, negative = "\x00\x00\x00\x00\x05", "\x00\xff\x00\x00\x01abc"
+		counts := []string{"\x00\x00\x00\x01\x2a\x05\xf2\x00", other + "abc", local + "abc", negative}
+		for topic, values := range map[string][]string{
+			"counts": counts, "retries": {other + "\x02"}, "typed": {ofType + "\x00\x80\x01"}, "lost": {local + "\x02"},
+		} {
+			s.kafka.CreateTopic(topic, 1)
+			for _, v := range values {
+				s.send(&kgo.Record{Topic: topic, Value: []byte(v), Timestamp: time.Now().Add(-time.Hour)})
+			}
+		}
+		s.expect(201, "POST /sources", prodSpec(`"counts","retries","typed","lost"`))
+		s.wantValues("counts", counts...)
+		s.awaitTopic("retries", store.Waiting, "give the topic")
+		s.awaitTopic("typed", store.Waiting, "give the topic")
+		s.awaitTopic("lost", store.Waiting, "stands for another schema")
+
+		const explicit = `{"topic":"retries","registry":true},{"topic":"typed","registry":true}`
+		s.expect(200, "PUT /sources/prod", prodSpec(explicit))
+		s.expect(200, "PUT /sources/prod", prodSpec(explicit+`,{"topic":"lost","registry":false}`))
+		s.wantValues("lost", local+"\x02")
+		for topic, want := range map[string]string{"retries": "1", "typed": "64"} {
+			s.awaitTopic(topic, store.Following, "")
+			s.wantNumbers(topic, want)
+		}
+	})
+}
+
 // TestKafkaSourceWithEmptyRegistry restarts the node too, which must not forget the IDs that it has copied.
 func TestKafkaSourceWithEmptyRegistry(t *testing.T) {
 	testRegistryScene(t, 1, func(t *testing.T, s *registryScene) {
@@ -127,7 +171,7 @@ func TestKafkaSourceWithEmptyRegistry(t *testing.T) {
 // TestKafkaSourceGivesUpUnknownIDs has no evidence that the registry is complete, except for time.
 func TestKafkaSourceGivesUpUnknownIDs(t *testing.T) {
 	testRegistryScene(t, 1, func(t *testing.T, s *registryScene) {
-		const unknown, zeroed = "\x00\x00\x00\x00\x63\x02", "unknown or unusable: "
+		const unknown = "\x00\x00\x00\x00\x63\x02"
 		s.registry.Admin.Retry("PUT", "/config", `{"compatibility":"NONE"}`)
 		for _, topic := range []string{"none", "deleted", "lost"} {
 			s.kafka.CreateTopic(topic, 1)
@@ -151,15 +195,15 @@ func TestKafkaSourceGivesUpUnknownIDs(t *testing.T) {
 			t.Errorf("after four minutes, the copies have %d and %d records, want 1 and 0", none, deleted)
 		}
 		time.Sleep(time.Minute)
-		s.awaitTopic("none", store.Following, zeroed+"2")
-		s.awaitTopic("deleted", store.Following, zeroed+"1")
+		s.wantValues("none", unknown, unknown)
+		s.wantValues("deleted", unknown)
 		s.awaitTopic("lost", store.Waiting, "If it has lost them")
 
 		// Adding the topic again, as the reason advises, starts without the translations.
 		s.expect(200, "PUT /sources/prod", prodSpec(`"none"`))
 		s.denied.Store(new("/"))
 		s.expect(200, "PUT /sources/prod", prodSpec(`"none","lost"`))
-		s.awaitTopic("lost", store.Following, zeroed+"1")
+		s.wantValues("lost", unknown)
 	})
 }
 

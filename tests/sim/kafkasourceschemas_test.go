@@ -37,7 +37,6 @@ func TestKafkaSourceTranslatesAvro(t *testing.T) {
 		s.expect(200, "GET /subjects/prod.t-value/versions", "", "[1,2]")
 		s.expect(201, "POST /queries", `{"name":"q","source":{"topic":"prod.t","start":"earliest"},"select":{"n":"n"}}`)
 		send("t", "", future+"\x06\x06")
-		s.awaitTopic("t", store.Following, "ID 0, because their schema is unknown or unusable: 1")
 		s.awaitAnswer("/queries/q", `"dead_lettered":1`)
 
 		if registerSchema(s.registry, "later", avroOfLongs("n", "y"), "") != future {
@@ -164,7 +163,7 @@ func TestKafkaSourceUnknownID(t *testing.T) {
 		s.kafka.CreateTopic("raw", 1)
 		const zeros = "\x00\x00\x00\x00\x00"
 		s.send(
-			&kgo.Record{Topic: "t", Value: []byte("\x00\x00\x00\x00\x63" + "\x02")},
+			&kgo.Record{Topic: "t", Value: []byte(zeros + "\x02")},
 			&kgo.Record{Topic: "t", Value: []byte(frame + zeros + "\x04")},
 			&kgo.Record{Topic: "raw", Value: []byte(zeros + "\x06")},
 		)

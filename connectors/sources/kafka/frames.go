@@ -15,7 +15,7 @@ const (
 	// maxLookup limits the IDs of one lookup, and maxRemembered the unknown IDs and sizes of keys that are remembered.
 	maxLookup     = 64
 	maxRemembered = 256
-	// longBytes is the size of a key from Java's LongSerializer.
+	// longBytes is the size of a key or value from Java's LongSerializer.
 	longBytes = 8
 	// maxLikelyID is above the IDs that registries assign in practice.
 	maxLikelyID = 1 << 24
@@ -94,6 +94,9 @@ type lookup struct {
 	// firstID is the unknown ID in the value of the record at which the partition waits, or 0. firstMs is its timestamp.
 	firstID uint32
 	firstMs int64
+	// notLongs is false if all those values have the size of a long, so that their IDs may be parts of numbers.
+	notLongs bool
+	anyTopic bool // the spec says that values have IDs, so their schemas may be those of other topics
 
 	// These belong to translator.resolve.
 	began       time.Time
@@ -170,13 +173,10 @@ func (f *frames) keyID(table *idTable, r *log.Record) (_ uint32, known bool) {
 // valueID is like keyID, for the value.
 func (f *frames) valueID(table *idTable, r *log.Record) (_ uint32, known bool) {
 	id, _, _ := codecs.CutConfluent(frameableValue(r))
-	if id == 0 || id > math.MaxInt32 {
-		return 0, true
-	}
-	if local, ok := table.values[id]; ok || f.unknown[id].covers(r) {
+	if local, ok := table.values[id]; ok {
 		return local, true
 	}
-	return id, false
+	return id, id == 0 || id > math.MaxInt32 || f.unknown[id].covers(r)
 }
 
 // collect adds the unknown IDs of a record to a lookup, and reports whether that has room for more.
@@ -193,7 +193,9 @@ func (f *frames) collect(l *lookup, table *idTable, r *log.Record) bool {
 			l.newKeys = append(l.newKeys, id)
 		}
 	}
-	if id, known := f.valueID(table, r); !known && !slices.Contains(l.values, id) {
+	id, known = f.valueID(table, r)
+	l.notLongs = l.notLongs || !known && len(r.Value) != longBytes
+	if !known && !slices.Contains(l.values, id) {
 		l.values = append(l.values, id)
 		if isFirst {
 			l.firstID, l.firstMs = id, timestampOf(r)
@@ -223,6 +225,16 @@ func (l *lookup) isOpen(table *idTable) bool {
 // deservesRetry reports whether the table lacks an ID that may have been registered a moment ago.
 func (l *lookup) deservesRetry(table *idTable) bool {
 	return lacksAny(table.keys, l.newKeys) || lacksAny(table.values, l.newValues)
+}
+
+// postpone leaves an ID of values to the lookup that begins with its record. If this is that one, it returns the reason.
+func (l *lookup) postpone(id uint32, reason error) error {
+	if id == l.firstID {
+		return reason
+	}
+	isIt := func(other uint32) bool { return other == id }
+	l.values, l.newValues = slices.DeleteFunc(l.values, isIt), slices.DeleteFunc(l.newValues, isIt)
+	return nil
 }
 
 // learn notes a lookup that has succeeded. The table takes precedence for the IDs that it has found.

@@ -10,7 +10,7 @@ import (
 
 func TestUnknownIDsAreAskedForAgain(t *testing.T) {
 	t.Parallel()
-	const framed, zero = "\x00\x00\x00\x00\x09abc", "\x00\x00\x00\x00\x00abc"
+	const framed = "\x00\x00\x00\x00\x09abc"
 	record := func(offset log.Offset, key, value string) *log.Record {
 		return &log.Record{Offset: offset, Key: []byte(key), Value: []byte(value)}
 	}
@@ -23,7 +23,7 @@ func TestUnknownIDsAreAskedForAgain(t *testing.T) {
 	}
 	f.collect(l, none, record(1, "", framed))
 	if !l.deservesRetry(none) {
-		t.Error("one answer of the registry makes an ID 0")
+		t.Error("one answer of the registry makes an ID unknown")
 	}
 	f.learn(l)
 	none.addPlainKeys(l.keys)
@@ -32,7 +32,7 @@ func TestUnknownIDsAreAskedForAgain(t *testing.T) {
 		record *log.Record
 		want   string // "" if it needs a lookup
 	}{
-		"older than the answer":       {keyed, record(9, framed, framed), framed + zero},
+		"older than the answer":       {keyed, record(9, framed, framed), framed + framed},
 		"newer value":                 {none, record(10, "", framed), ""},
 		"newer key":                   {keyed, record(10, framed, ""), ""},
 		"newer key without a subject": {none, record(10, framed, "{}"), framed + "{}"},

@@ -1,11 +1,13 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"leat/log/bus"
@@ -24,6 +26,8 @@ const (
 	// maxWitnesses limits the copied IDs that the registry is asked for, to see whether it has lost its schemas.
 	maxWitnesses = 8
 )
+
+const addWithoutRegistry = `remove the topic from the source and add it with "registry": false`
 
 // resolve looks for the IDs of a lookup. Those that the table lacks afterwards are unknown to the registry.
 //
@@ -81,6 +85,10 @@ func (t *translator) ask(ctx context.Context, l *lookup, again bool) error {
 		}
 		t.lastKeyCheck = check
 	}
+	if err := t.checkCollisions(l); err != nil {
+		l.doubted = true
+		return err
+	}
 	l.keysChecked = true
 	if again || !l.deservesRetry(t.draft) {
 		t.draft.addPlainKeys(l.keys)
@@ -95,7 +103,52 @@ func (t *translator) find(ctx context.Context, l *lookup) error {
 	if err := t.copySubject(ctx, valueSuffix); err != nil {
 		return err
 	}
-	return t.copyOthers(ctx, l.values)
+	return t.copyOthers(ctx, l)
+}
+
+// mayBeNumbers reports whether nothing suggests that the values of a lookup have schema IDs.
+func (t *translator) mayBeNumbers(l *lookup) bool {
+	return !l.notLongs && !l.anyTopic && len(t.draft.values) == 0
+}
+
+// isOfTopic reports whether the registry has an ID of values under a subject that Confluent's strategies choose for the
+// topic. If the values may have that schema nevertheless, the partition waits at their record.
+func (t *translator) isOfTopic(ctx context.Context, l *lookup, id uint32) (bool, error) {
+	if l.anyTopic {
+		return true, nil
+	}
+	subjects, err := t.remote.SubjectsOf(ctx, int(id))
+	if err != nil {
+		return false, err
+	}
+	ofAnyTopic := len(subjects) == 0 // the registry does not tell
+	for _, subject := range subjects {
+		name, isPrefixed := strings.CutPrefix(subject, t.mirror.remote+"-")
+		if isPrefixed && !strings.Contains(name, "-") {
+			return true, nil
+		}
+		ofAnyTopic = ofAnyTopic || !strings.Contains(subject, "-") // it is named after a record type
+	}
+	if ofAnyTopic != t.mayBeNumbers(l) {
+		return ofAnyTopic, nil
+	}
+	return false, l.postpone(id, fmt.Errorf(`the next value begins like the schema ID %d, which the registry has only `+
+		`under %q. If it has that schema, give the topic "registry": true. Otherwise %s`, id, subjects, addWithoutRegistry))
+}
+
+// checkCollisions keeps an unknown ID of values from being copied if readers would take it for that of a local schema.
+func (t *translator) checkCollisions(l *lookup) (err error) {
+	for _, id := range slices.Clone(l.values) {
+		if _, known := t.draft.values[id]; known || t.mayBeNumbers(l) {
+			continue
+		}
+		if _, missing := t.local.ByID(int(id)); missing == nil {
+			err = cmp.Or(err, l.postpone(id, fmt.Errorf("the registry of Kafka %q does not know the schema ID %d of the "+
+				`next value, and here it stands for another schema. Restore the schema, or %s or with a later "start"`,
+				t.connection, id, addWithoutRegistry)))
+		}
+	}
+	return err
 }
 
 // checkVerdict returns an error if the registry has denied IDs of a lookup, and may be incomplete. It sets l.untilMs.
@@ -117,8 +170,8 @@ func (t *translator) checkVerdict(ctx context.Context, l *lookup) error {
 	}
 	if l.firstID != 0 && l.firstMs > l.untilMs {
 		return fmt.Errorf("the registry of Kafka %q does not know the schema ID %d, and may still be loading its schemas. "+
-			`The ID becomes 0 when its record is five minutes old. If the values have no schema IDs, remove the topic `+
-			`from the source and add it with "registry": false`, t.connection, l.firstID)
+			`The record is copied unchanged when it is five minutes old. If the values have no schema IDs, %s`,
+			t.connection, l.firstID, addWithoutRegistry)
 	}
 	return nil
 }

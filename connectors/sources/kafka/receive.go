@@ -147,7 +147,7 @@ func (c *copier) stopAfterFlush(ctx context.Context, p *partition, cause *stop) 
 // lookUp asks the registry for the IDs of a record, and of those that follow it in the reader. The partition waits
 // meanwhile, and then fetches these records again.
 func (c *copier) lookUp(p *partition, table *idTable, record log.Record, highWatermark int64) {
-	l := &lookup{end: highWatermark}
+	l := &lookup{end: highWatermark, anyTopic: p.mirror.spec.Registry != nil}
 	for more := true; more; {
 		more = p.frames.collect(l, table, &record) && c.reader.Next(&record)
 	}

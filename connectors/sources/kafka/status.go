@@ -134,8 +134,7 @@ func (d *driver) Describe(e *source.Entry, seen source.Observed, s *source.Statu
 			s.Warn("topic %s waits: %s", m.remote, t.Reason)
 		}
 		if measured.Zeroed > 0 && t.Reason == "" {
-			t.Reason = fmt.Sprintf("records stored with the schema ID 0, because their schema is unknown or unusable: %d",
-				measured.Zeroed)
+			t.Reason = fmt.Sprintf("records stored with the ID 0, because their schema is unusable: %d", measured.Zeroed)
 		}
 		if tiered && m.shouldCompact() {
 			s.Warn("topic %s is compacted in Kafka, but its copy is not, because it has records in the object store: "+

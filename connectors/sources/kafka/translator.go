@@ -197,9 +197,10 @@ func (t *translator) hasText(local uint32, text string) bool {
 	return err == nil && schema.Text == text
 }
 
-// copyOthers copies the schemas of values that the draft lacks, if the registry knows them and their references.
-func (t *translator) copyOthers(ctx context.Context, wanted []uint32) error {
-	for _, id := range wanted {
+// copyOthers copies the schemas of values that the draft lacks, if the registry has them for the topic, and has
+// their references.
+func (t *translator) copyOthers(ctx context.Context, l *lookup) error {
+	for _, id := range slices.Clone(l.values) {
 		if _, known := t.draft.values[id]; known {
 			continue
 		}
@@ -208,6 +209,14 @@ func (t *translator) copyOthers(ctx context.Context, wanted []uint32) error {
 			continue
 		}
 		var local uint32
+		if err == nil || isUnusable(err) {
+			if is, err := t.isOfTopic(ctx, l, id); err != nil {
+				l.doubted = true
+				return err
+			} else if !is {
+				continue
+			}
+		}
 		if err == nil {
 			local, err = t.register(ctx, formats.OtherSuffix, schema)
 		}
