@@ -12,6 +12,7 @@ var revisions = [...][]func(*Query) bool{
 	{func(*Query) bool { return true }}, // all queries run with the same rules
 	{
 		masksUnnestedArrays,
+		inheritsZone,
 	},
 }
 

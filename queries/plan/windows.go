@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"leat/dataflow"
@@ -101,4 +102,22 @@ func windowText(w *relation.Window) string {
 		return "tumbling " + spec.FormatDuration(size)
 	}
 	return "hopping " + spec.FormatDuration(size) + " every " + spec.FormatDuration(every)
+}
+
+// inheritsZone reports whether a query has windows in the time zone of its input, where they used to be in UTC.
+func inheritsZone(q *Query) bool {
+	inherits := func(c *relation.Calendar) bool { return c != nil && c.Inherited }
+	return slices.ContainsFunc(q.Tree(), func(stage *relation.Node) bool {
+		return slices.ContainsFunc(stage.Chain(), func(n *relation.Node) bool {
+			switch op := n.Op.(type) {
+			case relation.Aggregate:
+				return inherits(op.Window.Calendar)
+			case relation.Windows:
+				return inherits(op.Window.Calendar)
+			case relation.Join:
+				return inherits(op.Calendar)
+			}
+			return false
+		})
+	})
 }

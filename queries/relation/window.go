@@ -20,8 +20,15 @@ type Calendar struct {
 	OffsetMs int64          // shifts the starts of windows to a later time
 	Months   bool           // lengths are in months
 	Weeks    bool           // windows begin on Mondays
+	// Inherited means that Zone is that of the input, because the windows name none.
+	Inherited bool
 	// Size and Every are the lengths as written in the query. Every is "" for tumbling windows.
 	Size, Every string
+}
+
+// BeginsAtMidnight reports whether windows that begin everyMs apart are windows of days, which inherit a time zone.
+func BeginsAtMidnight(everyMs int64) bool {
+	return everyMs > 0 && everyMs%(24*time.Hour).Milliseconds() == 0
 }
 
 // The members that rows with windows have.

@@ -201,7 +201,7 @@ func (p *parser) window(n *Node) {
 	p.members(n, windowKinds, windowKindsLater)
 	tumbling, hopping, every, session := n.Member("tumbling"), n.Member("hopping"), n.Member("every"),
 		n.Member("session")
-	calendar := p.calendar(n)
+	calendar := p.calendar(n, p.spec.Sources)
 	switch {
 	case session != nil && (tumbling != nil || hopping != nil || every != nil):
 		p.Invalid(n, `a window must be one of {"session": GAP}, {"tumbling": D} or {"hopping": D, "every": D}`)

@@ -160,7 +160,7 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 		p.joinTable(n, table, j)
 		right.Versioned = j.Table
 	case m != nil:
-		p.joinWindow(m, j)
+		p.joinWindow(m, j, right)
 	case n.Member("left").Member("table") == nil:
 		p.Invalid(n, `field "window" is missing in "join": %s`, p.spec.orTable(`say how close in time matching rows `+
 			`must be: `+joinWindowForms+`; or give the right side a "table"; `+StaticAdvice))
@@ -255,7 +255,7 @@ func (p *parser) joinOn(n *Node, j *Join) {
 const joinWindowForms = `{"tumbling": "1h"} for the same window, {"within": "30m"} for rows at most that far apart, ` +
 	`or {"before": "1h", "after": "5m"} for a right row in that range around the left row`
 
-func (p *parser) joinWindow(n *Node, j *Join) {
+func (p *parser) joinWindow(n *Node, j *Join, right *Source) {
 	if n.Kind != codecs.Object {
 		p.Invalid(n, `the "window" of a join must be %s`, joinWindowForms)
 		return
@@ -263,7 +263,7 @@ func (p *parser) joinWindow(n *Node, j *Join) {
 	p.members(n, joinWindowMembers, nil)
 	tumbling, within, before, after := n.Member("tumbling"), n.Member("within"), n.Member("before"), n.Member("after")
 	forms := 0
-	calendar := p.calendar(n)
+	calendar := p.calendar(n, append(slices.Clip(p.spec.Sources), *right))
 	switch {
 	case tumbling != nil:
 		forms++

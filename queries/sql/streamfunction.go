@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,6 +51,10 @@ func (p place) misused(function, format string, args ...any) {
 // streamFunction binds tumble(), hop(), session() or as_of().
 func (l *level) streamFunction(name string, f *ast.FuncCall) from {
 	at, args := place(f.Location), f.Args
+	var zone *ast.Node
+	if name == "tumble" && len(args) == 4 || name == "hop" && len(args) == 5 {
+		args, zone = args[:len(args)-1], args[len(args)-1]
+	}
 	if n := len(args); n != 3 && name != "hop" && (name != "as_of" || n != 2) || n != 4 && name == "hop" {
 		at.misused(name, "%s() does not take %d arguments", name, n)
 	}
@@ -66,14 +71,14 @@ func (l *level) streamFunction(name string, f *ast.FuncCall) from {
 	table := l.tableArgument(name, args[0])
 	switch name {
 	case "tumble":
-		return l.withWindows(name, table, args[1], relation.Window{TumblingMs: lengths[0]})
+		return l.withWindows(name, table, args[1], zone, relation.Window{TumblingMs: lengths[0]})
 	case "session":
-		return l.withWindows(name, table, args[1], relation.Window{SessionMs: lengths[0]})
+		return l.withWindows(name, table, args[1], zone, relation.Window{SessionMs: lengths[0]})
 	case "hop":
 		if every, size := lengths[0], lengths[1]; l.Describe == nil && (every > size || (size-1)/every >= maxOverlap) {
 			at.misused(name, "a row must be in 1 to %d windows", maxOverlap)
 		}
-		return l.withWindows(name, table, args[1], relation.Window{EveryMs: lengths[0], HoppingMs: lengths[1]})
+		return l.withWindows(name, table, args[1], zone, relation.Window{EveryMs: lengths[0], HoppingMs: lengths[1]})
 	}
 	scan, is := table.rows.Op.(logical.Scan)
 	if !is || table.rows.IsProbed() {
@@ -102,7 +107,7 @@ func (l *level) tableArgument(function string, n *ast.Node) from {
 }
 
 // withWindows adds the bounds of windows to a table. They hide columns with the same names.
-func (l *level) withWindows(function string, table from, column *ast.Node, w relation.Window) from {
+func (l *level) withWindows(function string, table from, column, zone *ast.Node, w relation.Window) from {
 	l.names, l.rows = table.names, table.rows
 	t, at := l.resolve(l.expr(column)), placeOf(column)
 	switch base := t.Type.Base; {
@@ -116,6 +121,11 @@ func (l *level) withWindows(function string, table from, column *ast.Node, w rel
 				streamUsage(function)))
 	case t.Type.Array || base != sqltype.Timestamp && base != sqltype.TimestampTZ:
 		at.misused(function, wrongTimeType, t.Type)
+	}
+	if relation.BeginsAtMidnight(cmp.Or(w.TumblingMs, w.EveryMs)) && t.Type.Base != sqltype.Timestamp {
+		w = logical.InZone(w, l.windowZone(function, at, zone))
+	} else if zone != nil {
+		placeOf(zone).misused(function, "a time zone applies only to windows of days over a timestamptz or an integer")
 	}
 	op := logical.Windows{Window: w, Time: t, Unit: logical.UnitOf(l.rows, t)}
 	if op.Unit == codecs.Seconds {
@@ -136,6 +146,34 @@ func (l *level) withWindows(function string, table from, column *ast.Node, w rel
 	windowed := result{rows: l.rows, fields: fields}.item(table.items[0].name)
 	windowed.items[0].records = table.items[0].records
 	return windowed
+}
+
+// windowZone returns the time zone of windows of days: the given argument, or else that of the tables in l.rows.
+func (l *level) windowZone(function string, at place, given *ast.Node) string {
+	if given != nil {
+		name := placeOf(given).check(scalar.Coerce(l.constant(given, function+"()"), sqltype.Of(sqltype.Text))).Value.Str
+		if _, err := codecs.ParseZone(name); err != nil {
+			placeOf(given).misused(function, "%v", err)
+		}
+		return name
+	}
+	var streams, tables []string
+	for _, n := range l.rows.Nodes() {
+		if scan, is := n.Op.(logical.Scan); is && scan.Table.Zone != "" && scan.Table.Changes {
+			tables = append(tables, scan.Table.Zone)
+		} else if is && scan.Table.Zone != "" {
+			streams = append(streams, scan.Table.Zone)
+		}
+	}
+	if streams == nil {
+		streams = tables
+	}
+	zones := slices.Compact(slices.Sorted(slices.Values(streams)))
+	if len(zones) > 1 {
+		at.refuse(sqlstate.Errorf(sqlstate.InvalidParameterValue, "the tables have the time zones %s",
+			strings.Join(zones, " and ")).WithHint("Add a last argument to %s(), such as '%s'.", function, zones[0]))
+	}
+	return cmp.Or(zones...)
 }
 
 // roundToSeconds rounds up the lengths of windows whose bounds are integers of seconds.

@@ -371,6 +371,7 @@ func (d *Definition) table(once bool) *sql.Table {
 		}
 		t.Columns = append(t.Columns, column)
 	}
+	t.Zone = d.Option("time_zone")
 	d.setRecordColumns(t)
 	d.addUnits(t)
 	return t

@@ -18,6 +18,18 @@ type mark struct {
 	sizeMs, everyMs int64
 	isEnd           bool
 	unit            codecs.TimeUnit // see TableColumn.Unit
+	zone            string          // whose local time everyMs divides; "" = UTC
+}
+
+// sharesWindows reports whether two bounds belong to windows that end at the same times.
+func (k mark) sharesWindows(other mark) bool {
+	return k.everyMs == other.everyMs && k.zone == other.zone
+}
+
+// tumbling returns the tumbling windows that end with those of a bound.
+func (k mark) tumbling() *relation.Window {
+	w := InZone(relation.Window{TumblingMs: k.everyMs}, k.zone)
+	return &w
 }
 
 // marks has the marked columns of a node. A node that has any is a stream.
@@ -41,10 +53,10 @@ func (m marks) bound(list ...*scalar.Expr) mark {
 }
 
 // ofWindows returns the marks that still hold when a row gets another event time within its window.
-func (m marks) ofWindows(everyMs int64) marks {
+func (m marks) ofWindows(bound mark) marks {
 	kept := marks{}
 	for id, k := range m {
-		if k.everyMs == everyMs {
+		if k.sharesWindows(bound) {
 			kept[id] = k
 		}
 	}
@@ -120,9 +132,10 @@ func (t *timer) visit(n *Node) (*Node, marks) {
 	case Join:
 		return t.join(op, n.Inputs[0], n.Inputs[1])
 	case TopN:
-		if op.WindowMs = in.bound(op.Partition...).everyMs; op.WindowMs > 0 && !t.Early && !op.Ties && op.Offset == 0 {
-			_, op.Partition = divide(op.Partition, func(e *scalar.Expr) bool { return in.bound(e).everyMs == op.WindowMs })
-			return t.New(op, n.Inputs...), in.ofWindows(op.WindowMs)
+		if k := in.bound(op.Partition...); k.everyMs > 0 && !t.Early && !op.Ties && op.Offset == 0 {
+			op.Window = k.tumbling()
+			_, op.Partition = divide(op.Partition, func(e *scalar.Expr) bool { return in.bound(e).sharesWindows(k) })
+			return t.New(op, n.Inputs...), in.ofWindows(k)
 		}
 	case Over:
 		return t.New(t.over(op, in), n.Inputs...), nil
@@ -186,14 +199,21 @@ func (t *timer) assign(op Windows, n *Node) (*Node, marks) {
 			"CREATE TABLE … WITH (event_time = …) is one, and not after a filter with now() or in a materialized view")
 	} else if t.Continuous {
 		t.windows[rows] = n
-		if ms := op.Window.TumblingMs; ms > 0 {
-			out[op.Start.Column], out[op.End.Column] = mark{ms, ms, false, op.Unit}, mark{ms, ms, true, op.Unit}
+		if op.Window.TumblingMs > 0 {
+			maps.Copy(out, op.marks())
 		}
 	}
 	if op.Window.SessionMs > 0 {
 		return rows, nil
 	}
 	return rows, out
+}
+
+// marks returns those of the bounds.
+func (w Windows) marks() marks {
+	size, every := lengthsOf(&w.Window)
+	zone := ZoneOf(&w.Window)
+	return marks{w.Start.Column: {size, every, false, w.Unit, zone}, w.End.Column: {size, every, true, w.Unit, zone}}
 }
 
 // windowsOf returns the windows in event time whose bounds are among the keys of an Aggregate, the rows that they are
@@ -203,14 +223,12 @@ func (t *timer) windowsOf(op Aggregate, in *Node) (*relation.Window, *Node, mark
 		w := n.Op.(Windows)
 		bounds, rest := Reads(w.Start, w.End), op
 		_, rest.Keys = divide(op.Keys, func(k Output) bool { return bounds.Contains(columnOf(k.Expr)) })
-		size, every := lengthsOf(&w.Window)
 		if len(rest.Keys) < len(op.Keys) && !reads(rest).Meets(bounds) {
-			start, end := mark{size, every, false, w.Unit}, mark{size, every, true, w.Unit}
-			return &w.Window, n.Inputs[0], marks{w.Start.Column: start, w.End.Column: end}
+			return &w.Window, n.Inputs[0], w.marks()
 		}
 	}
-	if ms := t.marks[in].bound(valuesOf(op.Keys)...).everyMs; ms > 0 {
-		return &relation.Window{TumblingMs: ms}, in, t.marks[in].ofWindows(ms)
+	if k := t.marks[in].bound(valuesOf(op.Keys)...); k.everyMs > 0 {
+		return k.tumbling(), in, t.marks[in].ofWindows(k)
 	}
 	return nil, nil, nil
 }
@@ -244,7 +262,7 @@ func (t *timer) aggregate(op Aggregate, n *Node) (*Node, marks) {
 			value = call("-", value, length(value, k.unit, k.sizeMs-size))
 		}
 		outputs = append(outputs, Output{key.Column, value})
-		if !t.Early && k.everyMs > 0 && k.sizeMs%k.everyMs == 0 {
+		if !t.Early && k.everyMs > 0 && k.sizeMs%k.everyMs == 0 && (k.zone == "" || k.sizeMs == k.everyMs) {
 			out[key.Column.Column] = k
 		}
 	}

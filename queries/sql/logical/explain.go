@@ -78,7 +78,7 @@ func describe(op Op, needed Set) string {
 		if op.Ties {
 			text += " with ties"
 		}
-		return text + inEventTime(op.WindowMs > 0) + op.describe()
+		return text + inEventTime(op.Window != nil) + op.describe()
 	case Over:
 		return listed("window functions ", op.Calls) + inEventTime(op.InEventTime) + op.describe()
 	case Expand:

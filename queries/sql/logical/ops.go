@@ -150,8 +150,8 @@ type Sorting struct {
 type TopN struct {
 	Sorting
 	Limit, Offset int64
-	Ties          bool  // it also keeps the rows that equal the last one
-	WindowMs      int64 // if it is not 0, the rows of each tumbling window in event time are ranked by themselves
+	Ties          bool             // it also keeps the rows that equal the last one
+	Window        *relation.Window // if it is set, the rows of each tumbling window in event time are ranked by themselves
 }
 
 func (TopN) columns(in []*Node) []*scalar.Expr { return in[0].Columns }

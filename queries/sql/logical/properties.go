@@ -26,7 +26,7 @@ func (n *Node) uniqueBy(columns Set) bool {
 		return op.Window == nil && Reads(columnsOf(op.Keys)...).Within(columns)
 	case TopN:
 		isOpen := func(e *scalar.Expr) bool { return !columns.Contains(columnOf(e)) }
-		if op.Limit == 1 && !op.Ties && op.WindowMs == 0 && !slices.ContainsFunc(op.Partition, isOpen) {
+		if op.Limit == 1 && !op.Ties && op.Window == nil && !slices.ContainsFunc(op.Partition, isOpen) {
 			return true
 		}
 	case Project:

@@ -40,28 +40,28 @@ func (t *timer) join(op Join, left, right *Node) (_ *Node, out marks) {
 // joinInWindows looks for a condition that says that both rows are in the same window. It returns the marks of the
 // output.
 func joinInWindows(op *Join, l, r marks, right Set) (out marks) {
-	var ms int64
+	var bound mark
 	_, op.Conditions = divide(op.Conditions, func(c *scalar.Expr) bool {
 		e, ok := EqualityOf(c, right)
 		if !ok {
 			return false
 		}
 		k := l.bound(e.Sides[0])
-		if k.everyMs == 0 || k != r.bound(e.Sides[1]) || ms != 0 && k.everyMs != ms {
+		if k.everyMs == 0 || k != r.bound(e.Sides[1]) || bound.everyMs != 0 && !k.sharesWindows(bound) {
 			return false
 		}
-		ms = k.everyMs
+		bound = k
 		return true
 	})
-	if ms == 0 {
+	if bound.everyMs == 0 {
 		return nil
 	}
-	op.Reach = &relation.Reach{TumblingMs: ms}
+	op.Reach = &relation.Reach{TumblingMs: bound.everyMs, Calendar: bound.tumbling().Calendar}
 	if op.Type != relation.Full {
-		out = l.ofWindows(ms)
+		out = l.ofWindows(bound)
 	}
 	if op.Type == relation.Inner {
-		maps.Copy(out, r.ofWindows(ms))
+		maps.Copy(out, r.ofWindows(bound))
 	}
 	return out
 }

@@ -15,7 +15,8 @@ type Table struct {
 	// EventTime is the name of the column with the event time of a stream, as a timestamp or an integer. It is "" if
 	// there is none.
 	EventTime string
-	Rows      int64 // an estimate by which joins are ordered; 0 if there is none
+	Zone      string // the option time_zone, in which windows of days begin; "" if there is none
+	Rows      int64  // an estimate by which joins are ordered; 0 if there is none
 	// View is the SELECT of a view. Columns then only rename its first columns.
 	View     string
 	Bindings []Binding // of View

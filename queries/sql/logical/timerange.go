@@ -279,7 +279,7 @@ func LeadingRows(n *Node, by *scalar.Expr) *Leading {
 		case Project:
 			id = sortedColumn(op.Outputs[n.position(id)].Expr)
 		case TopN:
-			if found != nil || len(op.Partition) > 0 || len(op.Order) == 0 || op.WindowMs != 0 ||
+			if found != nil || len(op.Partition) > 0 || len(op.Order) == 0 || op.Window != nil ||
 				sortedColumn(op.Order[0].Expr) != id {
 				return nil
 			}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -56,14 +57,59 @@ func (p *Planner) computeWindows(w Windows, in *Node) *Node {
 		return p.computeSessions(w, in)
 	}
 	size, every := lengthsOf(&w.Window)
-	start := floor(w.Time, w.Unit, every)
+	at, instant := w.localTime()
+	start := floor(at, w.Unit, every)
 	if size != every {
 		var ordinal *scalar.Expr
 		in, ordinal = p.Repeat(in, scalar.Int((size+every-1)/every))
-		start = call("-", start, call("*", length(w.Time, w.Unit, every), call("-", ordinal, scalar.Int(1))))
-		in = p.Filter(in, call("<", w.Time, call("+", start, length(w.Time, w.Unit, size))))
+		start = call("-", start, call("*", length(at, w.Unit, every), call("-", ordinal, scalar.Int(1))))
+		in = p.Filter(in, call("<", at, call("+", start, length(at, w.Unit, size))))
 	}
-	return p.Extend(in, Output{w.Start, start}, Output{w.End, call("+", start, length(w.Time, w.Unit, size))})
+	return p.Extend(in, Output{w.Start, instant(start)}, Output{w.End, instant(call("+", start, length(at, w.Unit, size)))})
+}
+
+// localTime returns w.Time on the clock that the windows follow, and the conversion back.
+func (w Windows) localTime() (at *scalar.Expr, instant func(*scalar.Expr) *scalar.Expr) {
+	name := ZoneOf(&w.Window)
+	if name == "" {
+		return w.Time, func(e *scalar.Expr) *scalar.Expr { return e }
+	}
+	zone := scalar.Text(name)
+	if name[0] == '+' || name[0] == '-' { // as a text, it would count westwards
+		_, seconds := time.Unix(0, 0).In(w.Window.Calendar.Zone).Zone()
+		zone = cast(scalar.Text(fmt.Sprint(seconds, " seconds")), sqltype.Interval)
+	}
+	convert := func(e *scalar.Expr) *scalar.Expr { return call("timezone", zone, e) }
+	if !w.Time.Type.IsInteger() {
+		return convert(w.Time), convert
+	}
+	second := length(w.Time, w.Unit, 1000)
+	at = call("to_timestamp", cast(call("/", floor(w.Time, w.Unit, 1000), second), sqltype.Float8))
+	return convert(at), func(e *scalar.Expr) *scalar.Expr {
+		return call("*", cast(call("extract", scalar.Text("epoch"), convert(e)), sqltype.Int8), second)
+	}
+}
+
+// InZone returns tumbling or hopping windows that follow the local time of a valid zone. "" stands for UTC.
+func InZone(w relation.Window, name string) relation.Window {
+	zone, _ := codecs.ParseZone(name)
+	if name == "" || zone == time.UTC {
+		return w
+	}
+	text := func(ms int64) string { return fmt.Sprint(float64(ms)/float64((24*time.Hour).Milliseconds()), "d") }
+	w.Calendar = &relation.Calendar{Zone: zone, Inherited: true, Size: text(cmp.Or(w.TumblingMs, w.HoppingMs))}
+	if w.EveryMs > 0 {
+		w.Calendar.Every = text(w.EveryMs)
+	}
+	return w
+}
+
+// ZoneOf returns the zone that InZone has given to windows, or "".
+func ZoneOf(w *relation.Window) string {
+	if w.Calendar == nil {
+		return ""
+	}
+	return w.Calendar.Zone.String()
 }
 
 // lengthsOf returns the size of tumbling or hopping windows, and the time between their starts.

@@ -15,12 +15,12 @@ func (s *stager) top(op logical.TopN, n *logical.Node, r rows) rows {
 	}
 	groups, _ := relation.Find[relation.Aggregate](r.node)
 	switch w := groups.Window; {
-	case op.WindowMs > 0 && w.Fixed() && cmp.Or(w.TumblingMs, w.EveryMs) == op.WindowMs:
-	case op.WindowMs > 0:
+	case op.Window != nil && w.Fixed() && cmp.Or(w.TumblingMs, w.EveryMs) == op.Window.TumblingMs &&
+		logical.ZoneOf(w) == logical.ZoneOf(op.Window):
+	case op.Window != nil:
 		r = s.upTo(filtered, r)
 		requireStream(r)
-		w = &relation.Window{TumblingMs: op.WindowMs}
-		r = r.then(relation.Windows{Window: w, Bounds: relation.NewBounds()}, complete)
+		r = r.then(relation.Windows{Window: op.Window, Bounds: relation.NewBounds()}, complete)
 	case w.Endless():
 	case op.Ties || op.Offset > 0 || len(op.Order) == 0:
 		r = s.asTable(s.upTo(filtered, r))
@@ -35,7 +35,7 @@ func (s *stager) top(op logical.TopN, n *logical.Node, r rows) rows {
 		op.Order[i].Expr = scalar.Rank(k.Expr)
 	}
 	r.of, r.ranking, r.phase = n, &op, complete
-	if op.WindowMs == 0 {
+	if op.Window == nil {
 		return s.cut(r)
 	}
 	return r
@@ -44,7 +44,7 @@ func (s *stager) top(op logical.TopN, n *logical.Node, r rows) rows {
 // rank returns the relation.TopN that follows some members of a stage. It adds the members that it needs.
 func rank(op *logical.TopN, m *members) relation.TopN {
 	top := relation.TopN{
-		N: int(op.Limit), Offset: int(op.Offset), Ties: op.Ties, PerWindow: op.WindowMs > 0,
+		N: int(op.Limit), Offset: int(op.Offset), Ties: op.Ties, PerWindow: op.Window != nil,
 		Rank: relation.NewHidden(relation.Rank),
 	}
 	for _, e := range op.Partition {
