@@ -17,18 +17,12 @@ import (
 // partition are appended atomically. With an idempotency key, a retry appends only the records that are missing.
 func (h *produceHandler) produceEnvelopes(req *transport.Request, p produceOptions, body []byte, bodyErr error) error {
 	blocks, err := node.ReadPartition(h.node, req, &p.topic, func(int64) ([]*log.Block, error) {
-		return h.split(&p, body)
+		return h.splitAsBefore(req, &p, body)
 	})
 	if err := worse(err, bodyErr); err != nil {
 		return err
 	}
-	defer func() {
-		for _, block := range blocks {
-			if block != nil {
-				h.giveBlock(block)
-			}
-		}
-	}()
+	defer h.giveBlocks(blocks)
 	var parts []bus.Append
 	count := 0
 	for partition, block := range blocks {
@@ -55,11 +49,61 @@ func (h *produceHandler) produceEnvelopes(req *transport.Request, p produceOptio
 	return h.answer(ctx, req, &p, &done, err)
 }
 
+func (h *produceHandler) giveBlocks(blocks []*log.Block) {
+	for _, block := range blocks {
+		if block != nil {
+			h.giveBlock(block)
+		}
+	}
+}
+
+// splitAsBefore is like split. If the topic has gained partitions, a retry has to be split as the first call was. That
+// is the split of which most records are stored under the idempotency key.
+func (h *produceHandler) splitAsBefore(req *transport.Request, p *produceOptions, body []byte) ([]*log.Block, error) {
+	best, most := p.topic.Partitions, 0
+	var counts []int32
+	if p.idempotencyKey != "" {
+		counts = h.node.EarlierCounts(p.topic.ID)
+	}
+	if counts != nil {
+		counts = append([]int32{best}, counts...)
+	}
+	for _, count := range counts {
+		stored, err := h.countStored(p.context(req), *p, body, min(count, p.topic.Partitions))
+		if err != nil {
+			return nil, err
+		}
+		if stored > most {
+			best, most = count, stored
+		}
+	}
+	return h.split(p, body, best)
+}
+
+// countStored returns how many records are stored already, if their keys choose among so many partitions.
+func (h *produceHandler) countStored(
+	ctx context.Context, p produceOptions, body []byte, hashed int32,
+) (records int, _ error) {
+	blocks, err := h.split(&p, body, hashed)
+	defer h.giveBlocks(blocks)
+	for partition := int32(0); err == nil && partition < hashed; partition++ {
+		if block := blocks[partition]; block != nil {
+			part, stored := p.append(block), false
+			part.Partition = partition
+			if stored, err = h.node.HasStored(ctx, part); stored {
+				records += block.Count
+			}
+		}
+	}
+	return records, err
+}
+
 const repartitionAdvice = howto.Repartition + " chooses the partitions by key instead"
 
 // split returns the records of envelope lines by partition, in the order of the lines. Lines with neither key nor
-// partition go with the first line that has one. If there is none, they are in the last block, for any partition.
-func (h *produceHandler) split(p *produceOptions, body []byte) ([]*log.Block, error) {
+// partition go with the first line that has one. If there is none, they are in the last block, for any partition. Keys
+// choose among the first hashed partitions.
+func (h *produceHandler) split(p *produceOptions, body []byte, hashed int32) ([]*log.Block, error) {
 	blocks := make([]*log.Block, p.topic.Partitions+1)
 	first := int32(-1) // partition of the first line that has one
 	err := p.common.Envelopes(body, func(key []byte, partition int32) (*log.Block, error) {
@@ -78,7 +122,7 @@ func (h *produceHandler) split(p *produceOptions, body []byte) ([]*log.Block, er
 		case p.partition != bus.AnyPartition:
 			partition = p.partition
 		case len(key) > 0:
-			partition = h.node.KeyPartition(key, p.topic.KeyHash, p.topic.Partitions)
+			partition = h.node.KeyPartition(key, p.topic.KeyHash, hashed)
 		case first >= 0:
 			partition = first
 		default:

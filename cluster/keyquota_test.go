@@ -11,6 +11,7 @@ import (
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -26,10 +27,10 @@ type keySender struct {
 	value  log.Block
 }
 
-func newKeySender(t *testing.T) *keySender {
+func newKeySender(t *testing.T, version feature.Version) *keySender {
 	t.Helper()
 	k, began := &keySender{t: t, value: block("x")}, time.Now()
-	k.running = start(t, Config{Dir: t.TempDir(), FS: &metered{FS: log.OS()}, Clock: func() time.Time {
+	k.running = start(t, Config{supported: version, Dir: t.TempDir(), FS: &metered{FS: log.OS()}, Clock: func() time.Time {
 		return began.Add(time.Duration(k.passed.Load()))
 	}})
 	if _, err := k.CreateTopic(within(t, 60*time.Second), "orders", 20); err != nil {
@@ -48,6 +49,7 @@ func (k *keySender) fill(partition int32, from, n int) {
 		c := proposal.Append{
 			Partition: state.PartitionID{Topic: k.topic, Partition: partition}, Block: k.value,
 			Keyed: true, Key: state.HashKey(fmt.Sprint("k", i)), Body: state.BodyHash(k.value.Bytes),
+			Lasting: k.Admin.Version().Has(feature.LastingKeys),
 		}
 		p = c.Encode(p)
 	}
@@ -73,6 +75,24 @@ func (k *keySender) takes(partition int32, key string) {
 	}
 }
 
+// TestKeysLastFiveMinutes: however many keys follow, none is refused or forgotten early. Later they are freed without a
+// further write.
+func TestKeysLastFiveMinutes(t *testing.T) { virtual(t, testKeysLastFiveMinutes) }
+func testKeysLastFiveMinutes(t *testing.T) {
+	k := newKeySender(t, feature.Latest)
+	k.takes(0, "first")
+	k.fill(0, 0, state.KeyWindow+100)
+	k.passed.Add(int64((state.KeyLifeMs - 1000) * time.Millisecond))
+	k.takes(0, "new")
+	if a, err := k.send(0, "first"); err != nil || !a.Duplicate || a.Base != 0 {
+		t.Fatalf("the retry gives %+v, %v", a, err)
+	}
+	k.passed.Add(int64(3 * time.Second))
+	testenv.Eventually(t, "the key is forgotten", func() bool {
+		return k.shard.Store.Key(state.PartitionID{Topic: k.topic}, state.HashKey("first")).Count == 0
+	})
+}
+
 // keysWithRoom is one more than the number of recent keys that a partition accepts.
 const keysWithRoom = state.KeyWindow - state.KeyWindow/8 + 1
 
@@ -80,7 +100,7 @@ const keysWithRoom = state.KeyWindow - state.KeyWindow/8 + 1
 // evict a more recent one is refused until that one is old enough. Known keys are still accepted.
 func TestRecentIdempotencyKeysAreKept(t *testing.T) { virtual(t, testRecentIdempotencyKeysAreKept) }
 func testRecentIdempotencyKeysAreKept(t *testing.T) {
-	k := newKeySender(t)
+	k := newKeySender(t, feature.V08)
 	k.fill(0, 0, keysWithRoom)
 	if a, err := k.send(0, "k0"); err != nil || !a.Duplicate || a.Base != 0 {
 		t.Fatalf("a key that is known: %+v, %v", a, err)
@@ -111,7 +131,7 @@ func TestRecentKeysOfOtherPartitionsAreKept(t *testing.T) {
 	virtual(t, testRecentKeysOfOtherPartitionsAreKept)
 }
 func testRecentKeysOfOtherPartitionsAreKept(t *testing.T) {
-	k := newKeySender(t)
+	k := newKeySender(t, feature.V08)
 	k.fill(0, 0, keysWithRoom-1)
 	for p := range int32(15) {
 		k.takes(p+1, "the first one")
@@ -125,7 +145,7 @@ func testRecentKeysOfOtherPartitionsAreKept(t *testing.T) {
 // TestKeyQuotaForgetsDeletedTopics: a node's state about the idempotency keys of a topic is removed with the topic.
 func TestKeyQuotaForgetsDeletedTopics(t *testing.T) { virtual(t, testKeyQuotaForgetsDeletedTopics) }
 func testKeyQuotaForgetsDeletedTopics(t *testing.T) {
-	k := newKeySender(t)
+	k := newKeySender(t, feature.V08)
 	k.fill(0, 0, keysWithRoom)
 	k.passed.Add(int64(fsm.KeyAge + time.Second))
 	k.takes(0, "new")

@@ -17,6 +17,7 @@ import (
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/howto"
 	"leat/internal/readscope"
 	"leat/log"
@@ -25,7 +26,7 @@ import (
 
 // Append appends a block of records. Unless a.Async is set, it returns after the records are committed and applied.
 // Errors: NotFound "unknown_topic", Invalid "invalid_partition", Unprocessable "idempotency_conflict", Exhausted
-// "quota_exceeded" if a recent idempotency key would be dropped for a new one, DiskFull "disk_full" of any replica,
+// "quota_exceeded" if there is no room for a new idempotency key, DiskFull "disk_full" of any replica,
 // Conflict "owned_topic", Unavailable if nothing was written, Timeout "unknown_outcome" if the records may have been
 // written.
 func (t *Topics) Append(ctx context.Context, a bus.Append) (bus.Appended, error) {
@@ -47,10 +48,17 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	if partition < 0 || int(partition) >= len(topic.Shards) {
 		return bus.Appended{}, raftfault.UnknownPartition(a.Topic, partition, int32(len(topic.Shards)))
 	}
+	partition, err := t.partitionOfRetry(ctx, topic, &a, partition)
+	if err != nil {
+		return bus.Appended{}, err
+	}
 	c := proposal.Append{Partition: state.PartitionID{Topic: topic.ID, Partition: partition}, Block: a.Block}
 	c.Packed = a.Packed
+	var keyed *routing.Keyed
 	if a.IdempotencyKey != "" {
 		c.Keyed, c.Key, c.Body = true, state.HashKey(a.IdempotencyKey), state.BodyHash(a.Block.WithoutHeaders().Bytes)
+		c.Lasting = t.version.Active().Has(feature.LastingKeys)
+		keyed = &routing.Keyed{Topic: topic.ID, Partition: partition, Key: c.Key, Lasting: c.Lasting}
 	}
 	if p := a.Producer; p != nil {
 		c.Producer = &proposal.Producer{
@@ -58,10 +66,6 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 		}
 	}
 	s := t.shards.Get(topic.Shards[partition])
-	var keyed *routing.Keyed
-	if c.Keyed {
-		keyed = &routing.Keyed{Topic: topic.ID, Partition: partition, Key: c.Key}
-	}
 	if lead := s.Leader(); a.Async && lead.ID == s.Self && s.Store.Moves().State(c.Partition) == state.Settled {
 		err := t.router.Submit(ctx, s, lead, routing.Command{Size: c.SizeBytes(), Encode: c.Encode, Keyed: keyed, Append: &c})
 		return bus.Appended{Partition: partition, Count: c.Count()}, err
@@ -191,13 +195,19 @@ func (t *Topics) choosePartition(topic *state.Topic, a *bus.Append) (partition i
 	switch {
 	case a.Partition != bus.AnyPartition:
 		return a.Partition, nil
-	case len(a.Key) > 0:
-		return t.KeyPartition(a.Key, bus.KeyHash(topic.KeyHash), int32(len(topic.Shards))), nil
-	case a.IdempotencyKey != "":
-		return int32(shards.HashName(a.IdempotencyKey) % uint64(len(topic.Shards))), nil
+	case len(a.Key) > 0 || a.IdempotencyKey != "":
+		return t.hashedPartition(topic, a, int32(len(topic.Shards))), nil
 	}
 	turns = t.shared.roundRobinOf(topic)
 	return turns.next(t.shards, topic), turns
+}
+
+// hashedPartition returns the one of so many partitions that the key of an append chooses, or else its idempotency key.
+func (t *Topics) hashedPartition(topic *state.Topic, a *bus.Append, partitions int32) int32 {
+	if len(a.Key) > 0 {
+		return t.KeyPartition(a.Key, bus.KeyHash(topic.KeyHash), partitions)
+	}
+	return int32(shards.HashName(a.IdempotencyKey) % uint64(partitions))
 }
 
 // KeyPartition returns the partition for records with a key, in a topic with this hash function and number of

@@ -209,6 +209,9 @@ func (t *Topics) grow(
 		if err := t.openPartitions(ctx, &grown); err != nil {
 			return fail(err)
 		}
+		if err := t.keepCount(ctx, topic); err != nil {
+			return fail(err)
+		}
 	}
 	answer, err := t.router.CallGrowing(ctx, t.shards.Meta(), len(name)+10*len(shards)+32, func(dst []byte) []byte {
 		return proposal.EncodeGrowTopic(dst, name, shards)

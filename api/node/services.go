@@ -40,6 +40,10 @@ type TopicService interface {
 	// KeyPartition returns the partition for records with a key, in a topic with this hash function and number of
 	// partitions.
 	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
+	// EarlierCounts returns the numbers of partitions that a topic has had in the last minutes, before it gained some.
+	EarlierCounts(topic uint64) []int32
+	// HasStored reports whether the partition that an append names has stored its records under its idempotency key.
+	HasStored(ctx context.Context, a bus.Append) (bool, error)
 	// Lone reports whether the node runs without a cluster.
 	Lone() bool
 }

@@ -258,7 +258,7 @@ func (r *memoryRoom) errFull(part state.Part) error {
 	what, remedy := "keys and values", "delete keys"
 	switch part {
 	case state.Idempotency:
-		what, remedy = "idempotency keys and producers", "delete topics or keys"
+		what, remedy = "idempotency keys and producers", "wait for keys to expire, delete topics or keys"
 	case state.Metadata:
 		what, remedy = "partitions, groups and definitions", "delete topics, groups or keys"
 	}

@@ -45,6 +45,9 @@ func (a *applier) append(index uint64, c *proposal.Append) (proposal.Code, []byt
 	}
 	if c.Keyed {
 		seen := state.KeyEntry{Base: base, Count: c.Block.Count, Body: c.Body}
+		if c.Lasting {
+			seen.UntilMs = a.store.state.KeyUntilMs()
+		}
 		a.do(state.Remember{ID: c.Partition, Key: c.Key, Entry: seen})
 	}
 	return proposal.OK, a.appended(base, false, c.Block.Count)

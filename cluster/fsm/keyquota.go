@@ -10,8 +10,8 @@ import (
 	"leat/log"
 )
 
-// KeyAge is the minimum time for which an idempotency key is remembered. It is twice the default timeout of a request,
-// so that a retry after a timeout is still recognized as a duplicate.
+// KeyAge is the minimum time for which an idempotency key is remembered while the cluster lacks feature.LastingKeys. It
+// is twice the default timeout of a request, so that a retry after a timeout is still recognized as a duplicate.
 const KeyAge = 10 * time.Second
 
 // KeyQuota refuses a new idempotency key if the state would drop a key younger than KeyAge for it. The state only

@@ -248,6 +248,14 @@ func (s *Store) HasPartition(id state.PartitionID) bool {
 	return s.logs[id] != nil
 }
 
+// Key returns the entry of an idempotency key, or the zero value.
+func (s *Store) Key(id state.PartitionID, key state.KeyHash) (e state.KeyEntry) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	e, _ = s.state.Key(id, key)
+	return e
+}
+
 // KeysAtRisk returns the idempotency keys that might be dropped if a new one is added.
 func (s *Store) KeysAtRisk(id state.PartitionID, key state.KeyHash) []state.KeyPlace {
 	s.mu.RLock()
@@ -378,7 +386,7 @@ func (s *Store) DocExpired(key string) bool {
 	return s.state.Expired(key)
 }
 
-// NextExpiryMs returns the log time at which the next document expires, 0 if none does.
+// NextExpiryMs returns the log time at which the next document or key expires, 0 if none does.
 func (s *Store) NextExpiryMs() int64 { return look(s, (*state.State).NextExpiryMs) }
 
 // DocVersion returns the version of the last change of any document.

@@ -108,6 +108,7 @@ func end(dst []byte, start int) []byte {
 type Append struct {
 	Partition state.PartitionID
 	Keyed     bool // Key and Body are set
+	Lasting   bool // the key is kept for state.KeyLifeMs; needs feature.LastingKeys
 	Key       state.KeyHash
 	Body      [8]byte   // state.BodyHash of the block
 	Block     log.Block // if the command was decoded, this refers to the memory of the proposal
@@ -158,9 +159,15 @@ func (c *Append) Encode(dst []byte) []byte {
 	return end(c.encodeBody(begin(dst, kind)), start)
 }
 
+// lastingKey takes the place of the flag Keyed if Lasting is set too.
+const lastingKey = 2
+
 func (c *Append) encodeBody(dst []byte) []byte {
 	dst = wire.AppendBool(state.AppendPartitionID(dst, c.Partition), c.Keyed)
 	if c.Keyed {
+		if c.Lasting {
+			dst[len(dst)-1] = lastingKey
+		}
 		dst = append(append(dst, c.Key[:]...), c.Body[:]...)
 	}
 	dst = wire.AppendUint(dst, c.Count())
@@ -182,7 +189,8 @@ func (c *Append) SizeBytes() int {
 // DecodeAppend reads the body of a KindAppend or KindAppendHeaded.
 func DecodeAppend(r *wire.Reader) Append {
 	c := Append{Partition: state.ReadPartitionID(r)}
-	if c.Keyed = r.Bool(); c.Keyed {
+	if flag := r.Byte(); flag == 1 || flag == lastingKey {
+		c.Keyed, c.Lasting = true, flag == lastingKey
 		copy(c.Key[:], r.Take(uint64(len(c.Key))))
 		copy(c.Body[:], r.Take(uint64(len(c.Body))))
 	}

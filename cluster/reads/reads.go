@@ -88,6 +88,7 @@ func Register() {
 	register[Leases]("leased", Leased{})
 	register[Tally]("progress", Progress(0))
 	register[[]bus.ProducerState]("producers", Producers{})
+	register[state.KeyEntry]("idempotency key", Key{})
 	register[fsm.Ends]("ends", Ends{})
 	register[Sized]("sizes", Sizes{})
 	register[[]Extent]("leaving", Leaving{})

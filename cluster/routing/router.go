@@ -203,7 +203,7 @@ func (c *Command) growth(store *fsm.Store) fsm.Growth {
 
 // admitKey returns an error if storing the new idempotency key k would evict a recently used key. k may be nil.
 func admitKey(s *shards.Shard, k *Keyed) error {
-	if k == nil {
+	if k == nil || k.Lasting {
 		return nil
 	}
 	id := state.PartitionID{Topic: k.Topic, Partition: k.Partition}
@@ -225,4 +225,5 @@ type Keyed struct {
 	Topic     uint64
 	Partition int32
 	Key       state.KeyHash
+	Lasting   bool // see proposal.Append
 }

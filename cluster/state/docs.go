@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"sort"
@@ -104,14 +105,14 @@ func (s *State) NamespacesRevision() Revision { return Revision{s.namespaceWrite
 // Usage for their memory.
 func (s *State) DocBytes() int64 { return s.docBytes }
 
-// NextExpiryMs is when the next document expires, 0 if none does.
+// NextExpiryMs is when the next document or idempotency key expires, 0 if none does.
 func (s *State) NextExpiryMs() int64 {
 	first, ok := s.expiring.Min()
 	if !ok {
-		return 0
+		return s.keysDueMs
 	}
 	atMs, _ := splitDue(first)
-	return atMs
+	return min(atMs, cmp.Or(s.keysDueMs, atMs))
 }
 
 // TakeChanges returns the changes of documents since the last call.

@@ -23,7 +23,7 @@ func (e Estimator) Doc(key string) int64 {
 // Key returns the growth for an idempotency key. It is 0 if the key is known, or replaces an older one.
 func (e Estimator) Key(id PartitionID, key KeyHash) int64 {
 	p := e.state.partitions[id]
-	if p == nil || len(p.keys.kept) >= keyWindowOf(e.state.keyed) {
+	if p == nil || len(p.keys.kept) >= keyWindowOf(e.state.keyed) && p.keys.kept[0].entry.UntilMs <= e.state.logTimeMs {
 		return 0
 	}
 	if _, known := p.keys.find(key); known {

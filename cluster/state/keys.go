@@ -1,18 +1,24 @@
 package state
 
 import (
+	"cmp"
 	"crypto/sha256"
 
 	"leat/log"
 )
 
-// A shard remembers at most ShardKeys idempotency keys, and each of its partitions at most its last KeyWindow. In a
-// full window a new key replaces the oldest one; a retry with that one is then stored again. If so many
-// partitions use keys that ShardKeys would be exceeded, all windows are halved, see keyWindowOf. KeysAtRisk tells
-// which keys a new one would replace, so that callers can refuse it while these are young.
+// A partition remembers each idempotency key until its KeyEntry.UntilMs, and in any case a window of its last
+// KeyWindow keys. A retry with a key that it has forgotten is stored again. If so many partitions use keys that their
+// windows would exceed ShardKeys, all windows are halved, see keyWindowOf. Only the admission of memory limits the keys
+// beyond the windows.
+//
+// Keys without a time have no such protection. KeysAtRisk tells which of them a new one would replace, so that callers
+// can refuse it while these are young.
 const (
 	KeyWindow = 1 << 16
 	ShardKeys = 1 << 20
+	// KeyLifeMs is the log time for which a key is remembered at least.
+	KeyLifeMs = 5 * 60 * 1000
 
 	keyShare = 8 // 1/keyShare of a window is kept free of young keys
 )
@@ -48,13 +54,20 @@ type KeyEntry struct {
 	Base  log.Offset
 	Count int
 	Body  [8]byte
+	// UntilMs is the log time before which the key is not forgotten, or 0.
+	UntilMs int64
 }
+
+// KeyUntilMs returns KeyEntry.UntilMs for a new key. It is in whole seconds, so that a shard seldom looks for keys to
+// forget.
+func (s *State) KeyUntilMs() int64 { return (s.logTimeMs + KeyLifeMs + 999) / 1000 * 1000 }
 
 // keyWindow remembers the last keys in order of arrival.
 type keyWindow struct {
 	kept   []keyed
 	places map[KeyHash]uint64 // by key: its number, counted over all keys ever added
 	gone   uint64             // the number of kept[0]: how many keys have been removed
+	peak   int                // the most keys that places has had
 }
 
 type keyed struct {
@@ -72,8 +85,8 @@ func (w *keyWindow) find(key KeyHash) (KeyEntry, bool) {
 	return w.kept[number-w.gone].entry, true
 }
 
-// add adds a new key, and removes the oldest ones beyond a number.
-func (w *keyWindow) add(key KeyHash, e KeyEntry, window int) {
+// add adds a key unless it is known.
+func (w *keyWindow) add(key KeyHash, e KeyEntry) {
 	if _, known := w.places[key]; known {
 		return
 	}
@@ -82,11 +95,26 @@ func (w *keyWindow) add(key KeyHash, e KeyEntry, window int) {
 	}
 	w.places[key] = w.gone + uint64(len(w.kept))
 	w.kept = append(w.kept, keyed{key, e})
-	if len(w.kept) > window {
+	w.peak = max(w.peak, len(w.kept))
+}
+
+// trim forgets the oldest keys beyond a window, as far as their time is up. It returns when it can forget more, or 0.
+func (w *keyWindow) trim(window int, nowMs int64) (dueMs int64) {
+	for len(w.kept) > window && w.kept[0].entry.UntilMs <= nowMs {
 		delete(w.places, w.kept[0].key)
 		w.kept = w.kept[1:]
 		w.gone++
 	}
+	if kept := w.kept; len(kept) < w.peak*2/3 { // a map never frees memory
+		*w = keyWindow{}
+		for _, k := range kept {
+			w.add(k.key, k.entry)
+		}
+	}
+	if len(w.kept) > window {
+		return w.kept[0].entry.UntilMs
+	}
+	return 0
 }
 
 // atRisk returns the youngest key that would be removed if a new one and 1/keyShare of the window were added, to allow
@@ -130,28 +158,27 @@ func (s *State) KeysAtRisk(id PartitionID, key KeyHash) []KeyPlace {
 	return risks
 }
 
-// shrink keeps only the newest keys, as many as window, and frees the memory of the others.
-func (w *keyWindow) shrink(window int) {
-	if len(w.kept) <= window {
-		return
+// trimKeys forgets the keys that a partition no longer needs.
+func (s *State) trimKeys(p *Partition) {
+	before := p.keys.memory()
+	if dueMs := p.keys.trim(keyWindowOf(s.keyed), s.logTimeMs); dueMs > 0 {
+		s.keysDueMs = min(dueMs, cmp.Or(s.keysDueMs, dueMs))
 	}
-	kept := w.kept[len(w.kept)-window:]
-	*w = keyWindow{}
-	for _, k := range kept {
-		w.add(k.key, k.entry, window)
+	s.usage[Idempotency] += p.keys.memory() - before
+}
+
+// trimAllKeys is trimKeys for every partition.
+func (s *State) trimAllKeys() {
+	s.keysDueMs = 0
+	for _, p := range s.partitions {
+		s.trimKeys(p)
 	}
 }
 
 // shareKeys makes room for the keys of another partition.
 func (s *State) shareKeys() {
 	s.keyed++
-	window := keyWindowOf(s.keyed)
-	if window == keyWindowOf(s.keyed-1) {
-		return
-	}
-	for _, p := range s.partitions {
-		before := p.keys.memory()
-		p.keys.shrink(window)
-		s.usage[Idempotency] += p.keys.memory() - before
+	if keyWindowOf(s.keyed) != keyWindowOf(s.keyed-1) {
+		s.trimAllKeys()
 	}
 }

@@ -47,6 +47,7 @@ import (
 //	32 outage    from, to, unlimited (1 byte)
 //	33 gaps      topic (0 = of the shard), partition, n, n × (from, length)
 //	34 object    topic, partition, prefix, random, base, end, bytes, footer bytes, raw bytes, append time, timestamp
+//	35 timed key as key, until
 //
 // A state record of the shard's state log is the operations of one or more raft
 // entries, back to back.
@@ -85,6 +86,7 @@ const (
 	tagOutage
 	tagGaps
 	tagListObject
+	tagTimedKey
 )
 
 // Op is a validated change of the state: applying it cannot fail.
@@ -162,6 +164,9 @@ func (o Clock) Append(dst []byte) []byte {
 func (o Clock) Apply(s *State) {
 	s.logTimeMs = max(s.logTimeMs, o.TimeMs)
 	s.expire()
+	if s.keysDueMs > 0 && s.keysDueMs <= s.logTimeMs {
+		s.trimAllKeys()
+	}
 }
 
 func (o CreateTopic) Append(dst []byte) []byte {
@@ -290,10 +295,17 @@ func (o DeleteGroup) Apply(s *State) {
 }
 
 func (o Remember) Append(dst []byte) []byte {
-	dst = AppendPartitionID(append(dst, tagKey), o.ID)
+	tag := byte(tagKey)
+	if o.Entry.UntilMs > 0 {
+		tag = tagTimedKey
+	}
+	dst = AppendPartitionID(append(dst, tag), o.ID)
 	dst = append(append(dst, o.Key[:]...), o.Entry.Body[:]...)
-	dst = wire.AppendUint(dst, o.Entry.Base)
-	return wire.AppendUint(dst, o.Entry.Count)
+	dst = wire.AppendUint(wire.AppendUint(dst, o.Entry.Base), o.Entry.Count)
+	if tag == tagTimedKey {
+		dst = wire.AppendUint(dst, o.Entry.UntilMs)
+	}
+	return dst
 }
 
 func (o Remember) Apply(s *State) {
@@ -305,8 +317,9 @@ func (o Remember) Apply(s *State) {
 		s.shareKeys()
 	}
 	before := p.keys.memory()
-	p.keys.add(o.Key, o.Entry, keyWindowOf(s.keyed))
+	p.keys.add(o.Key, o.Entry)
 	s.usage[Idempotency] += p.keys.memory() - before
+	s.trimKeys(p)
 }
 
 func (o Put) Append(dst []byte) []byte { return o.appendFields(append(dst, tagPut)) }
@@ -396,8 +409,8 @@ func decodeOp(src []byte) (Op, []byte, error) {
 		op = DeleteCommit{ID: ReadGroupID(r)}
 	case tagLease:
 		op = readLease(r)
-	case tagKey:
-		op = readRemember(r)
+	case tagKey, tagTimedKey:
+		op = readRemember(r, src[0] == tagTimedKey)
 	case tagDelete:
 		op = Delete{Key: r.String(), Version: r.Uint()}
 	case tagExpired:

@@ -30,7 +30,7 @@ func everyOp() []Op {
 		Trim{a, 2}, SetMoveState{b, Fenced, 30},
 		SetGaps{Gaps: gapsOf(10, 300)}, SetGaps{b, gapsOf(20, 400)}, Outage{1000, 2000, true},
 		Compact{a, Compaction{Through: 9, SinceMs: 10, Deletions: 4}}, Compact{b, Compaction{SinceMs: 20, Ended: true}},
-		Remember{a, HashKey("k1"), KeyEntry{3, 2, [8]byte{1}}}, Remember{a, HashKey("k2"), KeyEntry{5, 1, [8]byte{2}}},
+		Remember{a, HashKey("k1"), KeyEntry{3, 2, [8]byte{1}, 0}}, Remember{a, HashKey("k2"), KeyEntry{5, 1, [8]byte{2}, 300_000}},
 
 		Commit{group("plain"), 4, nil}, Commit{group("noted"), 5, &Note{"metadata", -2}},
 		Commit{group("x"), 1, nil}, DeleteCommit{group("x")}, Commit{group("y"), 1, nil}, DeleteGroup{a.Topic, "y"},

@@ -108,9 +108,10 @@ type State struct {
 	topics          sortedMap[*Topic]
 	topicsByID      map[uint64]*Topic
 	partitions      map[PartitionID]*Partition
-	keyed           int // partitions that remember idempotency keys
-	fenced          int // partitions whose MoveState is Fenced
-	objects         int // listed by the partitions
+	keyed           int   // partitions that remember idempotency keys
+	keysDueMs       int64 // not after the log time at which one of them can forget a key; 0 = never
+	fenced          int   // partitions whose MoveState is Fenced
+	objects         int   // listed by the partitions
 	groups          tree[groupOffset]
 	noteBytes       int64 // of the metadata in groups and in pending offsets
 	pending         int   // see Groups.Pending

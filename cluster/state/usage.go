@@ -26,7 +26,7 @@ const (
 	docEntryBytes     = 68
 	dueEntryBytes     = 38
 	expiredEntryBytes = 56
-	keyBytes          = 110
+	keyBytes          = 120
 	producerBytes     = 330
 	topicBytes        = 300
 	offsetBytes       = 112

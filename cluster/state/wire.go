@@ -39,12 +39,15 @@ func readTopic(r *wire.Reader) Topic {
 	return t
 }
 
-func readRemember(r *wire.Reader) Remember {
+func readRemember(r *wire.Reader, timed bool) Remember {
 	o := Remember{ID: ReadPartitionID(r)}
 	copy(o.Key[:], r.Take(uint64(len(o.Key))))
 	copy(o.Entry.Body[:], r.Take(uint64(len(o.Entry.Body))))
 	o.Entry.Base = log.Offset(r.Uint())
 	o.Entry.Count = int(r.Uint())
+	if timed {
+		o.Entry.UntilMs = r.Int()
+	}
 	return o
 }
 

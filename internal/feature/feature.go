@@ -26,6 +26,10 @@ var WideNumbers = Feature{Since: V09, Name: "queries with more than 250 steps wi
 // Seeds are replacements whose tables start with the rows that the earlier version has stored.
 var Seeds = Feature{Since: V09, Name: "replacements from stored rows"}
 
+// LastingKeys are idempotency keys that are kept for a time, however many follow and although the topic gains
+// partitions.
+var LastingKeys = Feature{Since: V09, Name: "idempotency keys that last five minutes"}
+
 // Has reports whether a cluster of version v may use f.
 func (v Version) Has(f Feature) bool { return v >= f.Since }
 
