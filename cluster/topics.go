@@ -120,10 +120,10 @@ func (t *Topics) InternalTopics() map[string]uint64 {
 	return shards
 }
 
-// CreateTopic creates a topic. If it already exists with the same number of partitions, that is not an error; with
-// another number, the error is Conflict "topic_exists".
+// CreateTopic creates a topic that hashes keys as Kafka's client for Java does. If it already exists with the same
+// number of partitions, that is not an error; with another number, the error is Conflict "topic_exists".
 func (t *Topics) CreateTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error) {
-	return t.createUserTopic(ctx, name, partitions, bus.XXHash)
+	return t.createUserTopic(ctx, name, partitions, bus.Murmur2)
 }
 
 // CreateHashedTopic is like CreateTopic, but also sets the hash function that maps record keys to partitions. If the

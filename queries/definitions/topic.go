@@ -196,7 +196,7 @@ func (t *topicSpec) create(ctx context.Context, at *site) error {
 		c := t.table.Command.(*sql.CreateTable)
 		cleanup = sqlcatalog.CleanupFor(c.Key != nil, c.Options.Members["event_time"] != nil)
 	}
-	hash, _ := bus.ParseKeyHash(cmp.Or(t.KeyHash, bus.XXHash.String()))
+	hash, _ := bus.ParseKeyHash(cmp.Or(t.KeyHash, bus.Murmur2.String()))
 	settings := t.settings(cleanup, bus.Tiering{})
 	created, err := at.topics.CreateTopicWith(ctx, t.Name, cmp.Or(t.Partitions, 1), hash, settings)
 	at.madeTopics[t.Name] = created.ID

@@ -55,7 +55,7 @@ func newTopicCreate(s *cli.Session) *cobra.Command {
 	c.Flags().IntVar(&partitions, "partitions", 8, "number of partitions; \"leat topic update\" adds some later")
 	c.Flags().BoolVar(&options.Compact, "compact", false, "keep only the newest record of each key")
 	c.Flags().StringVar(&options.KeyHash, "key-hash", "",
-		"how keys choose a partition: xxhash, murmur2 or crc32, see docs/kafka.md (default: xxhash)")
+		"how keys choose a partition: xxhash, murmur2 or crc32, see docs/kafka.md (default: murmur2)")
 	return c
 }
 

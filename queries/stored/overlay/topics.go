@@ -151,7 +151,7 @@ func (t *Topics) CreateTopicWith(
 
 // CreateTopic is CreateTopicWith for the topic of a sink.
 func (t *Topics) CreateTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error) {
-	return t.CreateTopicWith(ctx, name, partitions, bus.XXHash, bus.TopicSettings{})
+	return t.CreateTopicWith(ctx, name, partitions, bus.Murmur2, bus.TopicSettings{})
 }
 
 // GrowTopic adds partitions to a topic that exists.

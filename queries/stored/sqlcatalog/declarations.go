@@ -212,7 +212,7 @@ func (l *lookup) prepareTopic(given *sqltable.Definition) (*sqltable.Definition,
 	}
 	var settings bus.TopicSettings
 	settings.Retention.Cleanup = CleanupFor(d.Key != nil, d.Options["event_time"] != nil)
-	t, err = l.config.Topics.CreateTopicWith(l.ctx, d.Topic, partitions, bus.XXHash, settings)
+	t, err = l.config.Topics.CreateTopicWith(l.ctx, d.Topic, partitions, bus.Murmur2, settings)
 	d.MadeTopic = t.ID
 	if fault.KindOf(err) == fault.Conflict { // somebody else has just created it
 		d.MadeTopic, d.CanonicalKeys, err = 0, false, nil
