@@ -461,14 +461,23 @@ func (g *Graph) Shares() bool {
 }
 
 // Warnings returns those of all operators: see Warner.
-func (g *Graph) Warnings() (lasting, pending []string) {
+func (g *Graph) Warnings() (all []string) {
 	for _, n := range g.nodes {
 		if w, ok := n.op.(Warner); ok {
-			l, p := w.Warnings()
-			lasting, pending = append(lasting, l...), append(pending, p...)
+			all = append(all, w.Warnings()...)
 		}
 	}
-	return lasting, pending
+	return all
+}
+
+// Lacks returns the first error of a Lacker.
+func (g *Graph) Lacks() (err error) {
+	for _, n := range g.nodes {
+		if l, ok := n.op.(Lacker); ok && err == nil {
+			err = l.Lacks()
+		}
+	}
+	return err
 }
 
 // port is the Emitter of a node for the output that one source causes.

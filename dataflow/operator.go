@@ -132,9 +132,14 @@ type Withholder interface {
 
 // Warner is an Operator that has warnings about records that it has used.
 type Warner interface {
-	// Warnings returns all that it has had since it was made, and those that hold only until a record comes that the
-	// operator waits for.
-	Warnings() (lasting, pending []string)
+	// Warnings returns all that it has had since it was made.
+	Warnings() []string
+}
+
+// Lacker is an Operator whose rows may be incomplete until a further record comes.
+type Lacker interface {
+	// Lacks returns why they are, or nil. A job that has caught up does not commit them.
+	Lacks() error
 }
 
 // Sharer is an Operator whose sources may share state. If so, its graph processes one batch at a time, because several

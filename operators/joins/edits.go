@@ -245,7 +245,7 @@ func (o *owner) completed(table versions, row *rowView) (cells []byte, changed b
 	} else if row.t >= o.progress.t { // otherwise it has been restored, and was completed before
 		for _, column := range n.unchanged {
 			if o.unknown == nil && debezium.Reads(o.cellPaths, column) {
-				o.unknown = []string{tables.UnknownValue(o.edits.Versions.Topic, column)}
+				o.unknown = tables.UnknownValue(o.edits.Versions.Topic, column)
 			}
 		}
 	}
@@ -280,9 +280,8 @@ func (o *owner) valuesOf(row *rowView) (values []codecs.Value) {
 }
 
 // Warnings implements dataflow.Warner.
-func (j *Join) Warnings() (lasting, pending []string) {
+func (j *Join) Warnings() (all []string) {
 	o := j.owners[0] // a table with edits has no other
-	all := slices.Clone(o.unknown)
 	const cameLate = `came late, so left rows up to the watermark were joined without them; ` +
 		`"max_delay" or "max_out_of_orderness" in its source says how far behind a row may be`
 	if o.edits == nil && j.hasPostponed.Load() {
@@ -291,5 +290,5 @@ func (j *Join) Warnings() (lasting, pending []string) {
 	if o.edits != nil && slices.ContainsFunc(o.shares, func(s *share) bool { return s.side == Right && s.late }) {
 		all = append(all, fmt.Sprintf("topic %q: rows of the table %s", o.edits.Versions.Topic, cameLate))
 	}
-	return all, nil
+	return all
 }

@@ -1,6 +1,7 @@
 package joins
 
 import (
+	"cmp"
 	"slices"
 
 	"leat/dataflow"
@@ -69,7 +70,7 @@ func (j *Join) limits() (rows, bytes, low int) {
 
 // OnWatermark implements dataflow.WatermarkHandler: each call emits at most one batch.
 func (j *Join) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
-	defer func() { j.emitting = !done }()
+	defer func() { j.emitting, err = !done, cmp.Or(err, j.owners[0].unknown) }() // a table with edits has one owner
 	defer j.reportUnmatched(out)
 	j.dropObsolete()
 	if j.arrivals != nil {

@@ -27,10 +27,10 @@ type owner struct {
 	unmatched sideCounts      // has not been reported
 	onMark    func(r rowView) // if it is not nil, it counts the rows that get their marks
 
-	replaced int64    // table: slot after the last row whose predecessors have been dropped
-	deletes  bool     // table: the lists have had a deletion
-	unknown  []string // table: the warning about an unchanged value that was not known
-	key      []byte   // of isDeleted
+	replaced int64  // table: slot after the last row whose predecessors have been dropped
+	deletes  bool   // table: the lists have had a deletion
+	unknown  error  // table: an unchanged value was not known
+	key      []byte // of isDeleted
 
 	logged    bool     // the state log has rows of this owner
 	toRewrite []*chunk // the chunks that a rewrite has yet to visit

@@ -44,6 +44,12 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		default:
 			reason = t.upsert(r)
 		}
+		if reason == unmatchedDeletion {
+			t.failure = t.refuseDeletion(b, int(row))
+		}
+		if t.failure != nil {
+			return t.failure
+		}
 		if reason != "" {
 			out.Dead(b, int(row), reason)
 			continue
@@ -191,8 +197,7 @@ func (t *Table) delete(r *record) (reason string) {
 	old, known := t.deletedBy(r)
 	t.depart(r, old)
 	if !known {
-		t.deleteUnknown(r)
-		return ""
+		return t.deleteUnknown(r)
 	}
 	t.key = append(t.key[:0], old.key...)
 	t.before = t.before[:0]

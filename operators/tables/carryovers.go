@@ -16,7 +16,7 @@ type carryover struct {
 	cells  []byte
 	key    []byte        // of the row in the table; not for a move
 	wanted []codecs.Path // columns whose values are not certain
-	lacks  bool          // the wanted columns are null. Otherwise they have values that may be outdated
+	lacks  bool          // the wanted columns are unknown. Otherwise only a record in flight may outdate them
 	// donor names the move that will bring the wanted columns, and heir the carryover that waits for this move. A link
 	// counts only while each names the other.
 	donor, heir string
@@ -147,8 +147,9 @@ func (t *Table) expireCarryovers() (done bool) {
 		h, _ := readCarryover(e.Value)
 		// A complete move stays for one more step, which is the first one after a connector has been down.
 		if h.t < all.expired || h.t < all.expiring && (!h.arrived || h.cells == nil) {
-			t.warnings.addUnknown(t.Topic, t.unknownColumns(string(e.Key), h))
-			all.set(string(e.Key), nil)
+			if t.unknownColumns(string(e.Key), h) == nil { // a new snapshot may come at any time
+				all.set(string(e.Key), nil)
+			}
 		}
 	})
 	if !done {
@@ -158,29 +159,23 @@ func (t *Table) expireCarryovers() (done bool) {
 	return t.expireCarryovers() // the watermark may have moved on meanwhile
 }
 
-// findUnknown sets t.unknown to the warnings about columns that are null until a record comes. It looks at a limited
-// number of rows. A column that only other rows lack is reported when their carryovers expire.
+// findUnknown sets t.unknown to the columns that some row lacks until a record comes, or to nil if all are complete.
 func (t *Table) findUnknown() {
-	var columns []codecs.Path
-	left := 256
-	if t.carryovers.lacking.Len() > 0 {
-		for member := range t.carryovers.lacking.Scan(nil, nil) {
-			name := string(member)
-			if h := t.carryovers.get(name); len(without(h.wanted, columns)) > 0 {
-				columns = append(columns, without(t.unknownColumns(name, h), columns)...)
-			}
-			if left--; left == 0 {
-				break
-			}
+	t.unknown = nil
+	if t.carryovers.lacking.Len() == 0 {
+		return
+	}
+	for member := range t.carryovers.lacking.Scan(nil, nil) {
+		name := string(member)
+		if t.unknown = t.unknownColumns(name, t.carryovers.get(name)); t.unknown != nil {
+			return
 		}
 	}
-	t.unknown = nil
-	t.unknown.addUnknown(t.Topic, columns)
 }
 
 // unknownColumns returns the columns that are null in the table because a carryover has not got their values.
 func (t *Table) unknownColumns(name string, h *carryover) []codecs.Path {
-	if h.lacks {
+	if h.lacksColumns(name) {
 		if _, exists := t.rowOf(name, h); exists {
 			return h.wanted
 		}

@@ -229,14 +229,19 @@ func (t *Table) isFiller(column int) bool {
 
 // deleteUnknown applies the deletion of a row that the table does not have. That is usual after compaction. Another
 // partition may still have an older record of the row.
-func (t *Table) deleteUnknown(r *record) {
+func (t *Table) deleteUnknown(r *record) (reason string) {
 	keys, fits := t.keysFor(r.key)
 	fits = fits || t.oddKeys || len(t.before) > 0 && !slices.ContainsFunc(t.Before, t.isFiller)
-	if !t.OfSource && t.existing > t.aliased && (!fits || t.aliased > 0) {
-		t.warnings.add(fmt.Sprintf(unmatchedDeletion, t.Topic))
+	isShared := func(v version) bool { return v.shared }
+	switch {
+	case t.OfSource || t.existing == t.aliased:
+	case !fits || slices.ContainsFunc(t.withAlias(r.nameOf()), isShared):
+		return unmatchedDeletion
+	case t.aliased > 0:
+		t.warnings.add(fmt.Sprintf(doubtfulDeletion, t.Topic))
 	}
 	if t.Partitions == 1 {
-		return
+		return ""
 	}
 	if len(t.before) > 0 {
 		keys = append(keys, t.before)
@@ -251,4 +256,5 @@ func (t *Table) deleteUnknown(r *record) {
 		(all == nil || all[0].key[0] == aliasMark) {
 		t.newest(append([]byte{aliasMark}, name...), version{place: r.place, alias: name})
 	}
+	return ""
 }

@@ -13,6 +13,9 @@ import (
 
 // Records describes the records of a table.
 type Records struct {
+	// SkipsDeletions makes a dead letter of a deletion that does not tell its row. Otherwise the query fails there.
+	SkipsDeletions bool
+
 	Topic string        // for warnings
 	Paths []codecs.Path // of the first columns of a batch
 	// Op is the column with the kind of a change, see debezium.Op. -1 = there is no envelope.

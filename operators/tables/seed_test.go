@@ -96,7 +96,7 @@ func TestSeededPlaceholder(t *testing.T) {
 		value := entry.AppendSized(appendPlace(nil, place{t: 1}), entry.AppendValue(nil, id))
 		return s.AddLogged(dataflow.StateEntry{Key: codecs.AppendKey([]byte{rowEntry}, id), Value: value})
 	})
-	if lasting, _ := r.Warnings(); len(lasting) != 1 || !strings.Contains(lasting[0], "placeholder") {
+	if lasting := r.Warnings(); len(lasting) != 1 || !strings.Contains(lasting[0], "placeholder") {
 		t.Errorf("warnings: %q", lasting)
 	}
 }

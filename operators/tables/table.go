@@ -68,9 +68,10 @@ type Table struct {
 	reached   dataflow.Time // the last watermark
 	resumed   []resumed     // by partition
 	warnings  warnings
-	outdated  atomic.Bool // see outdatedKeys
-	mixedKeys atomic.Bool // see mixedKeyFields
-	unknown   warnings    // see findUnknown
+	outdated  atomic.Bool   // see outdatedKeys
+	mixedKeys atomic.Bool   // see mixedKeyFields
+	unknown   []codecs.Path // see findUnknown
+	failure   error         // the record that is being applied hides a change
 
 	workers dataflow.Workers
 	owners  []*owner // see plain.go; each is made when it is first needed
@@ -180,6 +181,10 @@ const maxEntries = 1024
 // the end of a bounded run it emits the changes.
 func (t *Table) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
 	if w == dataflow.MaxTime {
+		t.findUnknown()
+		if t.unknown != nil {
+			return false, UnknownValue(t.Topic, t.unknown[0])
+		}
 		return t.OnChanges(out)
 	}
 	t.reached = w

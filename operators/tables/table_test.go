@@ -126,8 +126,8 @@ func TestStateOfRelease03(t *testing.T) {
 		r.restore03(row, text("__debezium_unavailable_value"))
 		r.put(`{"id":"1"}`, "")
 		r.want()
-		if !strings.Contains(fmt.Sprint(slices.Concat(r.Warnings())), "an earlier release has stored") {
-			t.Errorf("warnings %q", slices.Concat(r.Warnings()))
+		if !strings.Contains(fmt.Sprint(r.Warnings()), "an earlier release has stored") {
+			t.Errorf("warnings %q", r.Warnings())
 		}
 	}
 }
@@ -177,7 +177,7 @@ func TestOutdatedValue(t *testing.T) {
 	for _, c := range []struct {
 		resumes bool
 		removed log.Offset
-		warns   bool
+		lacks   bool
 	}{{true, 0, false}, {true, 1, true}, {false, 1, false}} {
 		r := newRun(t, Config{Records: Records{Op: -1, Paths: paths}, Keys: []int{0}, KeyPaths: paths[:1], Width: 2})
 		r.put("1", "{}", codecs.IntValue(1), codecs.StringValue("long"))
@@ -187,8 +187,9 @@ func TestOutdatedValue(t *testing.T) {
 		r.next += c.removed
 		r.put("1", `{"id":1,"v":"__debezium_unavailable_value"}`, codecs.IntValue(1),
 			codecs.StringValue("__debezium_unavailable_value"))
-		if got := slices.Concat(r.Warnings()); strings.Contains(fmt.Sprint(got), "outdated") != c.warns {
-			t.Errorf("%+v: warnings %q", c, got)
+		r.Flush()
+		if err := r.Lacks(); (err != nil) != c.lacks {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package tables
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"slices"
 
 	"leat/codecs"
@@ -42,13 +41,10 @@ func (t *Table) inherit(r *record, columns []codecs.Path) (waiting *carryover) {
 	if cells := t.displacedCells(r); cells != nil {
 		old = version{place: r.place, cells: cells}
 	}
-	if len(old.cells) > 0 && t.mayBeOutdated(old.place) {
-		t.warnings.add(fmt.Sprintf(outdatedValue, t.Topic, columns[0]))
-	}
 	t.copyColumns(t.values, old.cells, columns)
-	lacks := len(old.cells) == 0
+	lacks := len(old.cells) == 0 || t.mayBeOutdated(old.place)
 	if len(r.nameOf()) == 0 && lacks {
-		t.warnings.addUnknown(t.Topic, columns)
+		t.failure = UnknownValue(t.Topic, columns[0])
 	}
 	if len(r.nameOf()) == 0 || !lacks && !r.oldKey.Exists() && old.place.partition == r.place.partition {
 		return nil

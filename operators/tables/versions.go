@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -8,6 +9,7 @@ import (
 	"leat/codecs/debezium"
 	"leat/codecs/recordkey"
 	"leat/dataflow"
+	"leat/internal/fault"
 	"leat/log"
 )
 
@@ -34,6 +36,7 @@ type Versions struct {
 
 // versions is what a Versions has for one partition.
 type versions struct {
+	failure  error // a record hides a change
 	reader   *reader
 	edits    []Edit
 	names    []byte // memory of edits
@@ -115,6 +118,7 @@ func (v *Versions) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error
 	}
 	s.edits, s.names = s.edits[:0], s.names[:0]
 	rows, kept, used, passed := b, b.Selected[:0], 0, 0
+	var dead []int
 	for _, row := range b.Selected {
 		switch kind := s.reader.kind(b, int(row)); kind {
 		case noChange:
@@ -122,19 +126,25 @@ func (v *Versions) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error
 		case insertion, update:
 			rows, kept = v.row(s, b, rows, int(row)), append(kept, row)
 		default:
-			if v.deletion(s, b, int(row), kind) {
+			switch applies, unmatched := v.deletion(s, b, int(row), kind); {
+			case unmatched:
+				s.failure, dead = cmp.Or(s.failure, v.refuseDeletion(b, int(row))), append(dead, int(row))
+			case applies:
 				used++
-			} else {
+			default:
 				passed++
 			}
 		}
 	}
-	if s.reader.err != nil {
-		return s.reader.err
+	if err := cmp.Or(s.reader.err, s.failure); err != nil {
+		return err
 	}
 	rows.Selected = kept
 	if err := out.Emit(rows); err != nil {
 		return err
+	}
+	for _, row := range dead {
+		out.Dead(b, row, unmatchedDeletion)
 	}
 	out.Used(used)
 	out.Filtered(passed)
@@ -199,7 +209,9 @@ func (s *versions) copyOf(b *dataflow.Batch) *dataflow.Batch {
 func (v *Versions) noteUnchanged(s *versions, e *Edit, oldKey recordkey.Key) {
 	for _, column := range e.Unchanged {
 		if debezium.Reads(v.Early, column) {
-			s.warnings.add(fmt.Sprintf(unknownBeforeJoin, v.Topic, column))
+			s.failure = fault.New(fault.Unprocessable, "row_failed", `topic %q: Debezium left out the unchanged value of `+
+				`%s, which "on", or the "filter" or "event_time" of this source reads: test it in the "filter" of the join, `+
+				`which has the earlier value`, v.Topic, column)
 		}
 	}
 	if values, fits := oldKey.AppendReadings(nil, v.KeyPaths); fits {
@@ -209,8 +221,9 @@ func (v *Versions) noteUnchanged(s *versions, e *Edit, oldKey recordkey.Key) {
 	}
 }
 
-// deletion adds the Edit of a record that deletes rows. It returns false if the record does not say which.
-func (v *Versions) deletion(s *versions, b *dataflow.Batch, row int, kind kind) bool {
+// deletion adds the Edit of a record that deletes rows. It does not apply if the record does not say which, and is
+// unmatched if it seems to be meant for a row nevertheless.
+func (v *Versions) deletion(s *versions, b *dataflow.Batch, row int, kind kind) (applies, unmatched bool) {
 	e, fits := v.edit(s, b, row)
 	e.Deletes, e.Truncates = kind != truncation, kind == truncation
 	if kind == deletion && len(e.Name) == 0 && v.KeyPaths != nil {
@@ -224,14 +237,14 @@ func (v *Versions) deletion(s *versions, b *dataflow.Batch, row int, kind kind) 
 	}
 	// A tombstone record without a key follows a deletion of Debezium, or is just an empty record.
 	if e.Deletes && !fits && (len(e.Name) > 0 && s.keyless || len(e.Name) == 0 && kind == deletion) {
-		s.warnings.add(fmt.Sprintf(unmatchedDeletion, v.Topic))
+		return false, true
 	}
 	if e.Deletes && len(e.Name) == 0 {
-		return false
+		return false, false
 	}
 	e.Time, e.Appended = v.timeOf(s, b, row, kind), b.Times[row]
 	s.edits = append(s.edits, e)
-	return true
+	return true, false
 }
 
 // timeOf returns the time of a deletion. The field with the event time does not tell it: a deletion has no fields, or
@@ -257,9 +270,9 @@ func (v *Versions) timeOf(s *versions, b *dataflow.Batch, row int, kind kind) da
 }
 
 // Warnings implements dataflow.Warner.
-func (v *Versions) Warnings() (lasting, pending []string) {
+func (v *Versions) Warnings() (all []string) {
 	for _, s := range v.sources {
-		lasting = append(lasting, s.warnings...)
+		all = append(all, s.warnings...)
 	}
-	return lasting, nil
+	return all
 }

@@ -134,7 +134,7 @@ func (d *divided) feed(partition int, first log.Offset, events []event) {
 		d.plain++
 	}
 	memory, unflushed := d.graph.Cached()
-	lasting, _ := d.graph.Warnings()
+	lasting := d.graph.Warnings()
 	d.note(d.used, d.filtered, memory, unflushed, d.graph.StateBytes(), d.table.OnlyAdds(), d.table.oddKeys, lasting)
 }
 

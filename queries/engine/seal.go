@@ -68,6 +68,9 @@ func (s *sealer) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	s.changes.partial = s.changes.held() && (s.changes.partial || s.progress.draining && s.epoch.Results.Count > 0)
 	next.PartlyEmitted = s.changes.partial
 	s.warnings.record(&next, s.store.Latest())
+	if err := s.flow.graph.Lacks(); err != nil && !s.flow.sources.HasUnread() {
+		return next, err
+	}
 	var err error
 	if next.Now, err = s.changes.now.Progress(); err != nil {
 		return next, err

@@ -41,26 +41,7 @@ func (w *warnings) notice(text string) { w.notices = append(w.notices, text) }
 
 // record sets the warnings of the checkpoint next. last is the checkpoint of the most recently started epoch commit.
 func (w *warnings) record(next, last *checkpoint.Checkpoint) {
-	lasting, pending := w.flow.graph.Warnings()
-	next.Warnings, next.Pending = w.withPending(last, w.lasting(last, lasting), pending)
-	next.Warnings = w.withLimitWarnings(next.Warnings)
-}
-
-// withPending merges the operators' pending warnings, which later records may resolve, with the permanent warnings in
-// lasting. It also returns the pending warnings that it added. While there are unread records, it adds only those that
-// the last checkpoint already had, because the unread records may resolve the others.
-func (w *warnings) withPending(
-	last *checkpoint.Checkpoint, lasting spec.Warnings, pending []string,
-) (all, added spec.Warnings) {
-	all = lasting
-	behind := w.flow.sources.HasUnread()
-	for _, text := range pending {
-		text = output.Truncate(text, maxWarningBytes)
-		if !slices.Contains(lasting, text) && (!behind || slices.Contains(last.Pending, text)) {
-			all, added = withWarning(all, text), withWarning(added, text)
-		}
-	}
-	return all, added
+	next.Warnings, next.Pending = w.withLimitWarnings(w.lasting(last, w.flow.graph.Warnings())), nil
 }
 
 // lasting returns the permanent warnings, sorted by text. They come from the last checkpoint, the plan, the job, the

@@ -18,6 +18,8 @@ type SourceTable struct {
 	Row   *codecs.Type
 	// NewNames has the present names of renamed columns by their former ones.
 	NewNames map[string]string
+	// MissedMs is when the source last lost changes of the table, or 0.
+	MissedMs int64
 	// SchemaVersion is the bus.TopicCut.SchemaVersion of the cuts that have these columns. It is not stored.
 	SchemaVersion uint64
 	// LabelChanges has the changes of the enums in the columns, oldest first. It is not stored either.
@@ -57,13 +59,14 @@ type storedTable struct {
 	// Widths has the codecs.Type.Width of the columns that have one, by their names.
 	Widths   map[string]int    `json:"padded,omitempty"`
 	NewNames map[string]string `json:"new_names,omitempty"`
+	MissedMs int64             `json:"missed_ms,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
 func (t SourceTable) MarshalJSON() ([]byte, error) {
 	stored := storedTable{
 		Topic: t.Topic, Name: t.Name, Key: t.Key, storedRow: storeRow(t.Row), Widths: map[string]int{},
-		NewNames: t.NewNames,
+		NewNames: t.NewNames, MissedMs: t.MissedMs,
 	}
 	for _, f := range t.Row.Fields {
 		if f.Type.Width > 0 {
@@ -81,6 +84,7 @@ func (t *SourceTable) UnmarshalJSON(text []byte) error {
 	}
 	*t = SourceTable{
 		Topic: stored.Topic, Name: stored.Name, Key: stored.Key, Row: stored.rowType(), NewNames: stored.NewNames,
+		MissedMs: stored.MissedMs,
 	}
 	for i, f := range t.Row.Fields {
 		if width := stored.Widths[f.Name]; width > 0 {

@@ -69,7 +69,7 @@ type tableCase struct {
 	rest    string // further fields of the query
 	records []keyed
 	want    string // the rows of the view
-	warning string // a part of the only warning; "" = there is none
+	warning string // a part of the only warning; "" = there is none. After "stops: ", a part of the error
 }
 
 const (
@@ -92,6 +92,12 @@ func checkTables(t *testing.T, registry *formatstest.Registry, cases []tableCase
 		for _, order := range orders {
 			synctest.Test(t, func(t *testing.T) {
 				rows, status := c.run(t, registry, order, partitions)
+				if text, stops := strings.CutPrefix(c.warning, "stops: "); stops {
+					if !strings.Contains(status.Error, text) || status.Stale == nil {
+						t.Errorf("%s, %s: the query is %s, with the error %q", c.name, order, status.State, status.Error)
+					}
+					return
+				}
 				if rows != c.want || status.Rows.DeadLettered > 0 || status.Error != "" {
 					t.Errorf("%s, %s: %s\nwant %s\n%+v %s", c.name, order, rows, c.want, status.Rows, status.Error)
 				}
@@ -231,18 +237,30 @@ func TestFormsOfDeletion(t *testing.T) {
 		{"rows share a record key", changesByID, "", []keyed{dbz("x", "c", "", one), dbz("x", "c", "", two),
 			dbz("x", "u", "", one), dbz("x", "d", one, ""), rec("x", "")}, two, ""},
 		{"a tombstone of several rows", byID, count, []keyed{rec("x", one), rec("x", two), rec("x", "")},
-			`{"n":2}`, "matches no row"},
-		{"another column, and no key", byMail, "", []keyed{dbz("", "c", "", a), dbz("", "d", `{"id":1,"m":""}`, "")}, a, "matches no row"},
+			`{"n":2}`, "stops: matches no row"},
+		{"another column, and no key", byMail, "", []keyed{dbz("", "c", "", a), dbz("", "d", `{"id":1,"m":""}`, "")}, a, "stops: matches no row"},
 		{"withdrawn by a sink without a key", byID, count, []keyed{rec("", one), rec("", `{"id":1,"withdrawn":true}`)},
 			`{"n":1}`, `"filter": "!(withdrawn ?? false)"`},
 		{"with the advice", byID, `,"filter":"!(withdrawn ?? false)"`,
 			[]keyed{rec("", one), rec("", two), rec("", `{"id":1,"withdrawn":true}`)}, two, ""},
-		{"a key of other fields", byID, "", []keyed{rec("", one), rec(`{"pk":1}`, "")}, one, "matches no row"},
+		{"a key of other fields", byID, "", []keyed{rec("", one), rec(`{"pk":1}`, "")}, one, "stops: matches no row"},
 		{"a flat row changes its key", `{"key":"m"}`, count, []keyed{rec(one, a), rec(one, `{"id":1,"m":"c"}`)},
 			`{"n":2}`, "count as different rows"},
 		{"key() keeps its text", "true", `,"select":{"k":"key()"}`, []keyed{rec("01", one), rec("1", one), rec(one, one),
 			rec(`{"id": 1}`, one).in(1)}, `{"k":"01"} {"k":"1"} {"k":"{\"id\": 1}"}`, ""},
 	}...))
+}
+
+// TestDeletionAsDeadLetter follows the advice for a deletion that matches no row.
+func TestDeletionAsDeadLetter(t *testing.T) {
+	t.Parallel()
+	c := tableCase{table: byID, rest: `,"on_error":{"topic":"rejected"}`,
+		records: []keyed{rec("", `{"id":1}`), rec(`{"pk":1}`, ""), rec("", `{"id":2}`)}}
+	synctest.Test(t, func(t *testing.T) {
+		if rows, s := c.run(t, formatstest.New(), "at once", 1); rows != `{"id":1} {"id":2}` || s.Rows.DeadLettered != 1 {
+			t.Errorf("the rows are %s, and the counts %+v", rows, s.Rows)
+		}
+	})
 }
 
 // TestUnchangedValues: a column for which Debezium sends its placeholder keeps its value.
@@ -292,10 +310,11 @@ func TestUnchangedValues(t *testing.T) {
 			[]keyed{rec(one, row(1, 1, doc)), rec(one, row(1, 2, unchanged))}, row(1, 2, doc), ""},
 		{"from before", changesByID, "", []keyed{dbz(one, "u", row(1, 1, doc), row(1, 2, unchanged))}, row(1, 2, doc), ""},
 		{"before has a stand-in", changesByID, "", []keyed{created, dbz(one, "u", row(1, 0, `""`), row(1, 2, unchanged))}, row(1, 2, doc), ""},
-		{"unknown", changesByID, "", []keyed{updated}, row(1, 2, "null"), "unchanged value of v"},
-		{"unknown in any partition", changesByID, "", []keyed{updated.in(1)}, row(1, 2, "null"), "unchanged value of v"},
+		{"unknown", changesByID, "", []keyed{updated}, "", "stops: unchanged value of v"},
+		{"unknown in any partition", changesByID, "", []keyed{updated.in(1)}, "", "stops: unchanged value of v"},
+		{"until a snapshot", changesByID, "", []keyed{updated, dbz(one, "r", "", row(1, 2, doc))}, row(1, 2, doc), ""},
 		{"not read", changesByID, `,"select":{"n":"n"}`, []keyed{updated}, `{"n":2}`, ""},
-		{"not of a deleted row", changesByID, "", []keyed{created, rec(one, ""), updated}, row(1, 2, "null"), "unchanged value of v"},
+		{"not of a deleted row", changesByID, "", []keyed{created, rec(one, ""), updated}, "", "stops: unchanged value of v"},
 		{"a new key", changesByID, "", append([]keyed{created}, together...), row(2, 3, doc), ""},
 		{"in another partition", changesByID, "", slices.Concat([]keyed{dbz(one, "c", "", row(1, 0, `"old"`)), created},
 			moved(one, two, 2, 1), []keyed{dbz(two, "u", "", row(2, 4, unchanged)).in(1)}), row(2, 4, doc), ""},

@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -257,5 +258,34 @@ func TestStreamOverAChangedTable(t *testing.T) {
 		}
 		s.check(s.send(s.Changes.Rebuild, named("old", stream+`,"select":{"n":"n"}`)))
 		s.wantWarnings("old")
+	})
+}
+
+// TestLostChanges: after its source has lost changes, a reader of the rows continues. A reader of the changes waits
+// until it is replaced.
+func TestLostChanges(t *testing.T) {
+	t.Parallel()
+	const changes = `{"name":"q","source":{"topic":"shop.t"},"select":{"id":"id"}}`
+	synctest.Test(t, func(t *testing.T) {
+		s := newSourceScene(t, []string{"id"}, store.Column{Name: "id", Declared: "integer", Type: store.Int})
+		s.create(changes)
+		s.create(`{"name":"rows","source":{"topic":"shop.t","table":true},"select":{"id":"id"}}`)
+		s.commit(`1={"id":1}`)
+		s.wantResults(`{"id":1}`)
+		table := s.writer.Tables()[0].Table()
+		table.MissedMs = 1000
+		s.writer.Tables()[0].Describe(table)
+		s.commit(`3={"id":3}`)
+		time.Sleep(time.Minute)
+		s.wantTable("rows", `{"id":1}`, `{"id":3}`)
+		s.wantResults(`{"id":1}`)
+		if stale := s.status("q").Stale; stale == nil || !strings.Contains(fmt.Sprint(*stale), "has lost changes") {
+			t.Errorf("the query is stale: %+v", stale)
+		}
+		s.replace(t.Context(), changes)
+		s.commit(`4={"id":4}`)
+		if rows := s.rowsOf("q"); !slices.Contains(rows, `{"id":4}`) {
+			t.Errorf("the replacement has the rows %q", rows)
+		}
 	})
 }

@@ -37,7 +37,7 @@ func TestJoinedVersions(t *testing.T) {
 		{"past unnest", "sku", `,"unnest":{"path":"ps","as":"p"}`,
 			[]keyed{rec("x", ""), rec("a", `{"sku":"a","ps":[5]}`), rec("a", "")}, "null 5 null", ""},
 		{"rewritten", "sku", "", []keyed{rec("", price("5")), rec("", `{"sku":"a","__deleted":"true"}`)}, "5 null", ""},
-		{"unmatched", "sku", "", []keyed{rec("", price("5")), rec("", `{"__deleted":"true"}`)}, "5 5", "matches no row"},
+		{"unmatched", "sku", "", []keyed{rec("", price("5")), rec("", `{"__deleted":"true"}`)}, "", "matches no row"},
 		{"Debezium", "sku", envelope, []keyed{dbz(key, "c", "", price("5")), dbz(key, "d", `{"id":1,"sku":""}`, ""),
 			rec(key, ""), dbz(key, "c", "", price("6")), dbz("", "t", "", ""), dbz(key, "c", "", price("7"))},
 			"5 null null 6 null 7", ""},
@@ -46,8 +46,8 @@ func TestJoinedVersions(t *testing.T) {
 		{"with a new key", "sku", envelope, []keyed{dbz(`{"sku":"b"}`, "c", "", `{"sku":"b","p":5}`), rec(`{"sku":"b"}`, ""),
 			dbz(`{"sku":"a"}`, "c", "", price(unchanged)).with("oldkey", `{"sku":"b"}`)}, "null null 5", ""},
 		{"unchanged and flat", "sku", "", []keyed{rec("", price("5")), rec("", price(unchanged))}, "5 5", ""},
-		{"unknown", "sku", "", []keyed{rec("", price(unchanged))}, "null", "no earlier row"},
-		{"unknown to the filter", "sku", `,"filter":"p != nil"`, []keyed{rec("", price(unchanged))}, "null", `"filter" of the join`},
+		{"unknown", "sku", "", []keyed{rec("", price(unchanged))}, "", "no earlier record"},
+		{"unknown to the filter", "sku", `,"filter":"p != nil"`, []keyed{rec("", price(unchanged))}, "", `"filter" of the join`},
 		{"at the time of the change", "sku", envelope + `,"event_time":"t"`, []keyed{dbz("a", "c", "", at("5", 1000)),
 			dbz("a", "d", at("5", 1000), "", `"source":{"ts_ms":1025}`), rec("", `{"ts_ms":1}`), dbz("a", "c", "", at("6", 1030))},
 			"5 5 null 6", ""},
@@ -76,7 +76,7 @@ func TestJoinedVersions(t *testing.T) {
 		for _, restarts := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				prices, warnings := c.run(t, restarts)
-				if prices != c.want {
+				if prices != c.want && c.want != "" { // otherwise the query fails
 					t.Errorf("%s, restarts %t: %s, want %s", c.name, restarts, prices, c.want)
 				}
 				if (warnings == "") != (c.warning == "") || !strings.Contains(warnings, c.warning) {
@@ -132,6 +132,9 @@ func (c *versionsCase) run(t *testing.T, restarts bool) (prices, warnings string
 		if strings.HasPrefix(w, `topic "in"`) {
 			warnings += w
 		}
+	}
+	if c.want == "" {
+		return prices, m.status("q").Error
 	}
 	return prices, warnings
 }

@@ -116,6 +116,9 @@ const slotAhead = "the slot is ahead of the stored changes, so it has been used 
 func (sk *slotKeeper) abandonSlot(reason string) error {
 	sk.Logger.Warn("the source needs a new slot and a new copy", "reason", reason)
 	for _, t := range sk.tables.all {
+		if t.state == store.Following || t.writer.Next() > 0 {
+			t.describe(func(d *store.Table) { d.MissedMs = max(d.MissedMs+1, time.Now().UnixMilli()) })
+		}
 		if t.state != store.Stopped {
 			t.detail.Truncated = 0
 			sk.tables.recopy(t, reason)

@@ -74,6 +74,9 @@ func (rb *rebuilder) followChange(ctx context.Context, q, v *catalogue.Query) (a
 	switch {
 	case change.Effect == tablechange.Unaffected: // the table change has been undone
 		return "", nil
+	case change.Effect == tablechange.Interrupted:
+		return fmt.Sprintf("it reads each change, so its results would be incomplete: to accept that, use %s",
+			subject.Recompute()), nil
 	case change.MixesLabels:
 		return fmt.Sprintf("it reads old records too, which keep their label, so name both labels in the %s with %s",
 			subject.Definition(), subject.Recompute()), nil

@@ -21,7 +21,7 @@ func Describe(topic string, t *store.Table) *spec.SourceTable {
 	}
 	d := &spec.SourceTable{
 		Topic: topic, Name: t.Name, Key: t.Key, Row: row, NewNames: t.NewNames, SchemaVersion: t.SchemaVersion,
-		UserTypes: userTypes(topic, t),
+		UserTypes: userTypes(topic, t), MissedMs: t.MissedMs,
 	}
 	for _, f := range row.Fields {
 		d.UserTypes[f.Name].Annotate(f.Type)

@@ -20,13 +20,14 @@ type Effect uint8
 
 // The effects of a change.
 const (
-	Unaffected Effect = iota
-	Reshaped          // whole rows, which the query only passes on, have gained or lost a column
-	Widened           // a column has a wider type or a further label, or a stream has it under another name
-	Retyped           // a column that the query only passes on has another type
-	Converted         // a column that the query names has another type
-	Outdated          // the key has changed, or a column that the query names is missing
-	Relabeled         // a value of an enum no longer has the label by which the query names it
+	Unaffected  Effect = iota
+	Reshaped           // whole rows, which the query only passes on, have gained or lost a column
+	Widened            // a column has a wider type or a further label, or a stream has it under another name
+	Retyped            // a column that the query only passes on has another type
+	Converted          // a column that the query names has another type
+	Outdated           // the key has changed, or a column that the query names is missing
+	Relabeled          // a value of an enum no longer has the label by which the query names it
+	Interrupted        // the query reads each change, and the source has lost some
 )
 
 // Change is the difference between the tables that a query was planned for and the present ones, as far as it concerns
@@ -95,6 +96,9 @@ func (s Expected) presentName(column string, now *spec.SourceTable) string {
 func (c *Change) Compare(s Expected, now *spec.SourceTable) {
 	if s.Table == nil || now == nil {
 		return
+	}
+	if s.Stream && now.MissedMs > s.Table.MissedMs {
+		c.add(Interrupted, "the source has lost changes of table %s, and copies its rows again", now.Name)
 	}
 	if s.ByPrimaryKey && !slices.Equal(s.Table.Key, now.Key) {
 		c.add(Outdated, "the key of table %s has changed from %s to %s", now.Name, KeyText(s.Table), KeyText(now))

@@ -61,6 +61,8 @@ type Table struct {
 	// LastStateFits says whether all rows had the present columns and key in that cut. It is nil if release 0.5 or earlier
 	// has written the document, and may be nil until the table first leaves the cut. The TableWriter sets it.
 	LastStateFits *bool `json:"last_state_fits,omitempty"`
+	// MissedMs is when the source last found that changes of the table are lost for good, or 0. It never decreases.
+	MissedMs int64 `json:"missed_ms,omitempty"`
 	// Detail belongs to the kind of the source.
 	Detail json.RawMessage `json:"detail,omitempty"`
 

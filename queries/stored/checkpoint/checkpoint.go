@@ -84,7 +84,7 @@ type Checkpoint struct {
 	MeasuredMs int64                   `json:"measured_ms,omitempty"`
 	// Warnings describe records that could not be read with the schemas of the query.
 	Warnings spec.Warnings `json:"warnings,omitempty"`
-	// Pending are those of Warnings that end when a record comes for which an operator waits.
+	// Pending are those of Warnings that the next checkpoint drops. It is only read.
 	Pending spec.Warnings `json:"pending_warnings,omitempty"`
 	// Ends are the ends of the logs after a rebuild has replaced this run, which is then Completed.
 	Ends map[output.Log]log.Offset `json:"ends,omitempty"`

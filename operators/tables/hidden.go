@@ -1,0 +1,39 @@
+package tables
+
+import (
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/internal/fault"
+)
+
+// A record may change a row without telling how. A query that reads what it hides does not go on with a guess.
+
+// unmatchedDeletion is the reason for refusing a deletion that is evidently meant for a row, but not for which.
+const unmatchedDeletion = `the deletion matches no row, because the key of its record does not tell which one`
+
+// refuseDeletion returns the error for such a deletion, or nil if the query wants it as a dead letter.
+func (r *Records) refuseDeletion(b *dataflow.Batch, row int) error {
+	if r.SkipsDeletions {
+		return nil
+	}
+	return fault.New(fault.Unprocessable, "row_failed", `topic %q, offset %d: %s. Make "key" the fields of that key, or `+
+		`add "on_error": {"topic": "rejected"} to go on without such deletions`, r.Topic, b.Offsets[row], unmatchedDeletion)
+}
+
+// UnknownValue returns the error for a column that Debezium has left out of a record, and whose value no later record
+// can supply.
+func UnknownValue(topic string, column codecs.Path) error {
+	return fault.New(fault.Unprocessable, "row_failed", unknownValue+`. Take a new snapshot of the table, and read only `+
+		`the records from there on. REPLICA IDENTITY FULL prevents this`, topic, column)
+}
+
+const unknownValue = `topic %q: Debezium left out the unchanged value of %s, and the query has no earlier record with it`
+
+// Lacks implements dataflow.Lacker, for the rows as they were at the last Flush.
+func (t *Table) Lacks() error {
+	if t.unknown == nil {
+		return nil
+	}
+	return fault.New(fault.Unavailable, "not_ready", unknownValue+`. It continues after a new snapshot of the table. `+
+		`REPLICA IDENTITY FULL prevents this`, t.Topic, t.unknown[0])
+}
