@@ -70,9 +70,8 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 		err := t.router.Submit(ctx, s, lead, routing.Command{Size: c.SizeBytes(), Encode: c.Encode, Keyed: keyed, Append: &c})
 		return bus.Appended{Partition: partition, Count: c.Count()}, err
 	}
-	encode := withCallback(a.Queued, c.Encode)
 	r, err := t.router.Do(ctx, s, routing.Command{
-		Size: c.SizeBytes(), Encode: encode, Grows: true, Keyed: keyed, Append: &c,
+		Size: c.SizeBytes(), Encode: withCallback(a.Queued, c.Encode), Grows: true, Keyed: keyed, Append: &c,
 	})
 	if err == nil && r.Code == proposal.NotOpen {
 		if err = t.finishCreation(ctx, a.Topic); err == nil {

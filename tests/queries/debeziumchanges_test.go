@@ -115,7 +115,9 @@ func (c *tableCase) run(
 ) (string, status.Status) {
 	b := querytest.Bus(t, make([][]string, partitions)...)
 	start := func() *managed {
-		return startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
+		return startManager(t, b, "one", func(c *manage.ManagerConfig) {
+			c.Formats, c.Sinks = formats.New(registry), b.Sinks()
+		})
 	}
 	m := start()
 	text := `{"name":"q","source":{"topic":"in","table":` + c.table + `}` + c.rest + `}`

@@ -45,7 +45,7 @@ func TestWindowsOfLocalDays(t *testing.T) {
 			{`"source":` + berlin + `,` + count + `"window":{"tumbling":"1mo"}`, local, true},
 			{`"source":` + berlin + `,` + count + `"window":{"hopping":"2d","every":"1d"}`, `{"n":2} {"n":3} {"n":1}`, true},
 			{`"with":{"s":{"source":` + berlin + `}},"source":{"query":"s"},` + daily, local, true},
-			{`"with":{"s":{"source":` + berlin + `,` + inUTC + `}},"source":{"query":"s"},` + daily, `{"n":1} {"n":1}`, true},
+			{`"with":{"s":{"source":` + berlin + `,` + inUTC + `}},"source":{"query":"s"},` + daily, `{"n":1} {"n":1}`, false},
 			{`"join":{"left":` + berlin + `,"right":` + berlin + `,"on":[["k","k"]],"window":{"tumbling":"1d"}},` + daily,
 				`{"n":4} {"n":1}`, true},
 			{`"source":[` + berlin + `,` + tokyo + `],` + daily, `by adding "time_zone": "Asia/Tokyo"`, false},

@@ -405,7 +405,7 @@ func TestAlarmsOverMixedReadings(t *testing.T) {
 			`"within":99,"steps":[` + hot + `1},{"when":"n > 1"}]`:               `{"n":2}`,
 			`"within":99,"steps":[` + hot + `1},{}]`:                             `{"n":1} {"n":1} {"n":2}`,
 
-			`"within":99,"steps":[{"when":"v > 90 and offset() >= 0","at_least":3}]`: ``,
+			`"within":99,"steps":[{"when":"v > 90 and offset() >= 0","at_least":2,"values":{"n":"count()"}}]`: `{"n":2}`,
 		} {
 			if got, _ := m.previewText(`"source":` + timedInput + `,"pattern":{` + members + `}`); got != want {
 				t.Errorf("%s\ngives %s\nwant  %s", members, got, want)

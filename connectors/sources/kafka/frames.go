@@ -227,7 +227,7 @@ func (l *lookup) deservesRetry(table *idTable) bool {
 	return lacksAny(table.keys, l.newKeys) || lacksAny(table.values, l.newValues)
 }
 
-// postpone leaves an ID of values to the lookup that begins with its record. If this is that one, it returns the reason.
+// postpone leaves an ID of values to the lookup that begins with its record. If it is this one, it returns reason.
 func (l *lookup) postpone(id uint32, reason error) error {
 	if id == l.firstID {
 		return reason

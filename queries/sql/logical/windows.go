@@ -65,7 +65,8 @@ func (p *Planner) computeWindows(w Windows, in *Node) *Node {
 		start = call("-", start, call("*", length(at, w.Unit, every), call("-", ordinal, scalar.Int(1))))
 		in = p.Filter(in, call("<", at, call("+", start, length(at, w.Unit, size))))
 	}
-	return p.Extend(in, Output{w.Start, instant(start)}, Output{w.End, instant(call("+", start, length(at, w.Unit, size)))})
+	end := call("+", start, length(at, w.Unit, size))
+	return p.Extend(in, Output{w.Start, instant(start)}, Output{w.End, instant(end)})
 }
 
 // localTime returns w.Time on the clock that the windows follow, and the conversion back.
