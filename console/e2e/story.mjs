@@ -303,10 +303,10 @@ check('a saved table is the one that the command writes, and its text stays text
 })
 
 check('failed rows of groups stand beside the dead letters', async () => {
-  const most = '9223372036854775807' // the sum of three does not fit 64 bits
+  const most = '1e308' // the sum of three does not fit a float
   await call('POST', '/broker/topics', '{"name":"sums","partitions":1}')
   for (const [time, value] of [[1, most], [2, most], [3, most], [50, 1]]) await call('POST', '/broker/topics/sums/produce?partition=0', `{"t":${time},"v":${value}}`)
-  await call('POST', '/queries', '{"name":"too_much","source":{"topic":"sums","event_time":"t"},"window":{"tumbling":10},"aggregate":{"n":"sum(v)"}}')
+  await call('POST', '/queries', '{"name":"too_much","source":{"topic":"sums","event_time":"t"},"window":{"tumbling":10},"aggregate":{"n":"sum(v)"},"on_error":{"topic":"too_much.errors"}}')
   await page.goto(`${node.address}/#/`)
   await page.locator('section', { has: page.getByRole('heading', { name: 'Errors of the last hour' }) }).getByText('1 dead letter').waitFor()
   await page.goto(`${node.address}/#/queries`)
@@ -314,7 +314,7 @@ check('failed rows of groups stand beside the dead letters', async () => {
   await row.getByText('failing').waitFor()
   await row.getByText('No row has come out, and 1 has failed.').waitFor()
   await press(page, row.getByRole('link', { name: '1', exact: true }))
-  await page.getByRole('region', { name: 'Dead letters' }).getByText('integer overflow in sum(v)').waitFor()
+  await page.getByRole('region', { name: 'Dead letters' }).getByText('float overflow in sum(v)').waitFor()
   await tab('Dead letters 1').waitFor()
   await page.getByRole('link', { name: '1 dead-lettered row of groups or joins' }).waitFor()
   await page.getByRole('link', { name: /^dead letters ?1/ }).waitFor()

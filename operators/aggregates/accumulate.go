@@ -42,8 +42,7 @@ type Spec struct {
 // words is the state of an aggregate function that needs a fixed number of uint64 words per group. The methods get
 // these words as w, a part of Groups.row that is initially zero. A word can be the position of a text in Groups.text.
 //
-// Only functions with Nulls receive a value that is null, NaN or infinite. No function receives a row whose second
-// argument is such a value. As an exception, functions that are ForSQL receive all numbers.
+// Only functions with Nulls receive a null. No function receives a row whose second argument is null.
 type words interface {
 	// layout returns the number of words, and which of them are positions of texts.
 	layout() (n int, places []int)
@@ -145,9 +144,6 @@ func (a *accumulator) evaluate(in *operand, b *dataflow.Batch, row int) (reason 
 		if in.by, err = a.by.Eval(b, row); err != nil {
 			return failed(a.text, err)
 		}
-	}
-	if (!in.v.IsFinite() || a.by != nil && !in.by.IsFinite()) && !a.ForSQL {
-		in.v = codecs.NullValue()
 	}
 	return a.accepts(in)
 }

@@ -76,7 +76,7 @@ func TestSemantics07IntegerSumsAreExact(t *testing.T) {
 		}
 		p, slot := fold(a, values...)
 		got, err := a.result([]Partial{{p, slot, 0}})
-		if (err == nil) != (want.IsInt64() || want.IsUint64()) || err == nil && string(codecs.AppendJSON(nil, got)) != want.String() {
+		if err != nil || string(codecs.AppendJSON(nil, got)) != want.String() {
 			t.Fatalf("seed %d: sum of %v is %v, %v, want %s", seed, values, got, err, want)
 		}
 		p, slot = fold(avg, values...)

@@ -25,17 +25,21 @@ type correlations struct{}
 type related struct {
 	x, y     moments
 	products float64
+	isNaN    bool // a value was not finite
 }
 
 func relatedOf(w []uint64) related {
 	f, n := math.Float64frombits, float64(w[0])
-	return related{moments{n, f(w[1]), f(w[2])}, moments{n, f(w[3]), f(w[4])}, f(w[5])}
+	return related{moments{n, f(w[1]), f(w[2])}, moments{n, f(w[3]), f(w[4])}, f(w[5]), w[1] == notAMean}
 }
 
 func (r *related) put(w []uint64) {
 	w[0] = uint64(r.x.n)
 	for i, f := range [5]float64{r.x.mean, r.x.squares, r.y.mean, r.y.squares, r.products} {
 		w[1+i] = math.Float64bits(f)
+	}
+	if r.isNaN {
+		w[1] = notAMean
 	}
 }
 
@@ -49,7 +53,7 @@ func (r related) merge(o related) related {
 	d := float64((o.x.mean - r.x.mean) * (o.y.mean - r.y.mean))
 	return related{
 		r.x.merge(o.x), r.y.merge(o.y),
-		r.products + o.products + float64(d*float64(float64(r.x.n*o.x.n)/(r.x.n+o.x.n))),
+		r.products + o.products + float64(d*float64(float64(r.x.n*o.x.n)/(r.x.n+o.x.n))), r.isNaN || o.isNaN,
 	}
 }
 
@@ -61,6 +65,7 @@ func (correlations) add(_ *Groups, w []uint64, in *operand) {
 	r.x.add(x)
 	r.y.add(y)
 	r.products += float64(d * (y - r.y.mean))
+	r.isNaN = r.isNaN || !in.v.IsFinite() || !in.by.IsFinite()
 	r.put(w)
 }
 
@@ -76,6 +81,9 @@ func (correlations) result(a *accumulator, parts []Partial) (codecs.Value, error
 	}
 	if total.x.n < 2 || total.x.squares == 0 || total.y.squares == 0 {
 		return codecs.NullValue(), nil
+	}
+	if total.isNaN {
+		return codecs.FloatValue(math.NaN()), nil
 	}
 	r := total.products / math.Sqrt(total.x.squares) / math.Sqrt(total.y.squares)
 	if math.IsNaN(r) || math.IsInf(total.x.squares+total.y.squares, 0) {

@@ -94,6 +94,9 @@ func firstOfRanks(a *accumulator, first, _ []byte, _ float64) codecs.Value { ret
 // betweenRanks rounds products before it adds them, so that no processor fuses the two.
 func betweenRanks(a *accumulator, first, second []byte, share float64) codecs.Value {
 	low, high := a.keyValue(first).AsFloat(), a.keyValue(second).AsFloat()
+	if math.IsInf(low, 0) && low == high {
+		return codecs.FloatValue(low)
+	}
 	if math.IsInf(high-low, 0) {
 		return codecs.FloatValue(float64(low*(1-share)) + float64(high*share))
 	}

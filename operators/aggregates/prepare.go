@@ -33,8 +33,7 @@ type input struct {
 // cells describes the selected cells of a column.
 type cells struct {
 	kinds          codecs.KindSet
-	infinite       bool // a float is NaN or infinite
-	longest, bytes int  // of the texts
+	longest, bytes int // of the texts
 }
 
 // maxPreparedBytes limits the texts among the operands of a batch, and thus what AddRows can add to the state at once.
@@ -152,7 +151,7 @@ func (l *List) takeColumns(p *Prepared, b *dataflow.Batch) bool {
 			in.cells = cellsOf(cellsIn(b, a.arg), b.Selected)
 		}
 		c := &p.inputs[a.sameColumn].cells
-		if bytes += c.bytes; c.infinite || c.longest > a.longest || bytes > maxPreparedBytes ||
+		if bytes += c.bytes; c.longest > a.longest || bytes > maxPreparedBytes ||
 			a.Only != codecs.Missing && c.kinds.Values()&^codecs.Kinds(a.Only) != 0 ||
 			a.Numbers && c.kinds.Values()&^(codecs.AnyInt|codecs.Kinds(codecs.Float, codecs.Decimal)) != 0 {
 			return false
@@ -164,7 +163,7 @@ func (l *List) takeColumns(p *Prepared, b *dataflow.Batch) bool {
 			in.by = cellsOf(cellsIn(b, a.by), b.Selected)
 		}
 		by := &p.inputs[a.sameChoice].by
-		if bytes += by.bytes; by.infinite || by.longest > a.longest || bytes > maxPreparedBytes {
+		if bytes += by.bytes; by.longest > a.longest || bytes > maxPreparedBytes {
 			return false
 		}
 	}
@@ -182,16 +181,10 @@ func readsColumns(all []accumulator) bool {
 	})
 }
 
-// exponentBits are all set in NaN and the infinities.
-const exponentBits = 0x7FF << 52
-
 func cellsOf(c *codecs.Column, rows []int32) (all cells) {
-	kinds, nums, strs := c.Kinds, c.Nums, c.Strs
+	kinds, strs := c.Kinds, c.Strs
 	for _, row := range rows {
 		all.kinds |= 1 << (kinds[row] & 15)
-		if nums[row]&exponentBits == exponentBits && kinds[row] == codecs.Float {
-			all.infinite = true
-		}
 		n := len(strs[row])
 		all.longest, all.bytes = max(all.longest, n), all.bytes+n
 	}

@@ -8,7 +8,6 @@ import (
 )
 
 // sqlFunctions are those from which, besides Functions, the aggregates of SQL are composed. Specs cannot name them.
-// They take NaN and the infinities like other numbers.
 var sqlFunctions = []*Function{
 	forSQL("count_all", count),
 	forSQL("count_distinct_all", countDistinct),

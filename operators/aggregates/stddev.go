@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/big"
 	"math/bits"
+	"slices"
 
 	"leat/codecs"
 )
@@ -55,19 +56,25 @@ func (spreads) add(_ *Groups, w []uint64, in *operand) {
 		addSquares(w[3:6], 0, high, low)
 		return
 	}
-	m := momentsOf(w)
+	m, isNaN := momentsOf(w), w[7] == notAMean || !v.IsFinite()
 	m.add(v.AsFloat())
 	w[6]++
 	w[7], w[8] = math.Float64bits(m.mean), math.Float64bits(m.squares)
+	if isNaN {
+		w[7] = notAMean
+	}
 }
 
 func (spreads) join(_ *Groups, x []uint64, _ *Groups, y []uint64) {
 	x[0] += y[0]
 	x[1], x[2] = add128(x[1], x[2], y[1], y[2])
 	addSquares(x[3:6], y[3], y[4], y[5])
-	total := momentsOf(x).merge(momentsOf(y))
+	total, isNaN := momentsOf(x).merge(momentsOf(y)), x[7] == notAMean || y[7] == notAMean
 	x[6] += y[6]
 	x[7], x[8] = math.Float64bits(total.mean), math.Float64bits(total.squares)
+	if isNaN {
+		x[7] = notAMean
+	}
 }
 
 func addSquares(w []uint64, high, middle, low uint64) {
@@ -121,6 +128,9 @@ func (spreads) result(a *accumulator, parts []Partial) (codecs.Value, error) {
 	n := integers[0]
 	if n+floats < 2 {
 		return codecs.NullValue(), nil
+	}
+	if slices.ContainsFunc(parts, func(p Partial) bool { return p.words(a)[7] == notAMean }) {
+		return codecs.FloatValue(math.NaN()), nil
 	}
 	var variance float64
 	if floats == 0 {

@@ -40,14 +40,14 @@ var average = Function{
 // complement number high:low. When that overflows, its value moves to the larger number at wide, see widen. Decimals
 // are summed in the text at digits, which is empty if there are none. unit is noFloat as long as no value is a float.
 //
-// A sum of integers is exact, or an error if it does not fit in 64 bits. If there is a decimal among the values, the
+// A sum of integers is exact, and a decimal if it does not fit in 64 bits. If there is a decimal among the values, the
 // sum is a decimal with the largest scale of the values, and the average is a quotient of decimals. If there is a float
 // among them, both are floats: the exact result, rounded once. So the order in which values and partials are added
-// never changes a result.
+// never changes a result. NaN and the infinities are counted, see nonfinite.go.
 
 type sums struct {
 	average bool
-	wide    bool // a sum of integers that is no Int is a decimal
+	signed  bool // a sum of integers is never a Uint
 }
 
 const (
@@ -61,7 +61,11 @@ func (sums) layout() (n int, places []int) { return sumWords, []int{sumDigits, s
 func (sums) add(p *Groups, w []uint64, in *operand) {
 	switch v := in.v; v.Kind {
 	case codecs.Float:
-		p.addFloat(w, v.Num)
+		if v.IsFinite() {
+			p.addFloat(w, v.Num)
+		} else {
+			p.countNonFinite(w, nonFiniteIndex(v), 1)
+		}
 	case codecs.Int:
 		p.addInteger(w, uint64(int64(v.Num)>>63), v.Num)
 	case codecs.Uint:
@@ -123,7 +127,11 @@ func (sums) join(p *Groups, w []uint64, from *Groups, w2 []uint64) {
 	}
 	w[0] += w2[0]
 	if wide := from.textAt(w2[sumWide]); wide != "" {
+		counts := nonFiniteCounts(wide)
 		p.mergeWide(w, wide)
+		for i, n := range counts {
+			p.countNonFinite(w, i, n)
+		}
 	}
 	if digits := from.textAt(w2[sumDigits]); digits != "" {
 		p.addDecimal(w, digits)
@@ -153,6 +161,9 @@ func (s sums) of(a *accumulator, p *Groups, w []uint64) (codecs.Value, error) {
 	case w[0] == 0:
 		return codecs.NullValue(), nil
 	case w[3] != noFloat || digits == "" && s.average:
+		if v, has := nonFiniteSum(nonFiniteCounts(p.textAt(w[sumWide]))); has {
+			return v, nil
+		}
 		total := p.nearestSum(w)
 		if s.average {
 			total /= float64(w[0])
@@ -165,12 +176,10 @@ func (s sums) of(a *accumulator, p *Groups, w []uint64) (codecs.Value, error) {
 		return s.ofDecimals(a, w, digits)
 	case int64(w[1]) == int64(w[2])>>63:
 		return codecs.IntValue(int64(w[2])), nil
-	case s.wide:
-		return s.ofDecimals(a, w, "0")
-	case w[1] == 0:
+	case w[1] == 0 && !s.signed:
 		return codecs.UintValue(w[2]), nil
 	}
-	return codecs.FloatValue(p.nearestSum(w)), a.overflow("integer")
+	return s.ofDecimals(a, w, "0")
 }
 
 func (s sums) ofDecimals(a *accumulator, w []uint64, digits string) (codecs.Value, error) {
@@ -276,7 +285,7 @@ func (sums) restore(r *reader, p *Groups, w []uint64) {
 		w[3], w[1], w[2] = r.Uvarint(), r.Word(), r.Word()
 		wide = view(r.Take(int(r.Uvarint())))
 		r.Bad = r.Bad || w[3] == noFloat || exponentOf(w[3]) < minExponent || exponentOf(w[3]) > maxExponent ||
-			size128(w[1], w[2]) > sumBits || len(wide) != 0 && len(wide) != wideBytes
+			size128(w[1], w[2]) > sumBits || len(wide) != 0 && len(wide) != wideBytes && len(wide) != countingWideBytes
 	case next > n:
 		r.Bad = true
 	case n > next:
@@ -446,7 +455,7 @@ func (p *Groups) mergeWide(w []uint64, other string) {
 
 // wideInteger converts a wide number to an integer in units of 2^minExponent; "" is 0.
 func wideInteger(wide string) *big.Int {
-	text := []byte(wide)
+	text := []byte(wide[:min(len(wide), wideBytes)])
 	slices.Reverse(text)
 	n := new(big.Int).SetBytes(text)
 	if len(text) > 0 && text[0]&0x80 != 0 {

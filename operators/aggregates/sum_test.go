@@ -2,7 +2,9 @@ package aggregates
 
 import (
 	"encoding/hex"
+	"fmt"
 	"math"
+	"strings"
 	"testing"
 
 	"leat/codecs"
@@ -28,8 +30,8 @@ func TestDecimalsStayExact(t *testing.T) {
 		{"sum", []codecs.Value{d("0.1"), f(0.5)}, "0.6"},
 		{"sum", []codecs.Value{uint(1<<64 - 2), i(1)}, "18446744073709551615"},
 		{"sum", []codecs.Value{uint(1<<64 - 2), i(1), i(-3)}, "18446744073709551612"},
-		{"sum", []codecs.Value{i(math.MinInt64), i(-1)}, "integer overflow in sum(x)"},
-		{"sum", []codecs.Value{uint(1<<64 - 1), i(1)}, "integer overflow in sum(x)"},
+		{"sum", []codecs.Value{i(math.MinInt64), i(-1)}, "-9223372036854775809"},
+		{"sum", []codecs.Value{uint(1<<64 - 1), i(1)}, "18446744073709551616"},
 		{"avg", []codecs.Value{d("0.10"), d("0.20"), d("0.30")}, "0.20"},
 		{"avg", []codecs.Value{d("1.00"), d("0.00"), d("1.00")}, "0.66666667"},
 		{"avg", []codecs.Value{d("-1.00"), d("0.00"), d("-1.00")}, "-0.66666667"},
@@ -68,41 +70,58 @@ func TestDecimalsStayExact(t *testing.T) {
 	}
 }
 
-// TestNotFiniteIsPassedOver: NaN and infinities have no part in an aggregate, as null has
-// none.
-func TestNotFiniteIsPassedOver(t *testing.T) {
+// TestNotFiniteAsInSQL folds each value in its own partition and through the stored form, over streams and tables.
+func TestNotFiniteAsInSQL(t *testing.T) {
 	t.Parallel()
-	values := []codecs.Value{
-		codecs.FloatValue(math.NaN()), codecs.FloatValue(2), codecs.FloatValue(math.Inf(1)), codecs.FloatValue(4),
-		codecs.FloatValue(math.Inf(-1)), codecs.NullValue(), codecs.FloatValue(math.NaN()),
-	}
+	nan, inf := math.NaN(), math.Inf(1)
+	inputs := [][]float64{{2, nan, 4}, {2, inf, 4}, {-inf, 2, inf}}
 	for fn, want := range map[string]string{
-		"sum": "6", "avg": "3", "min": "2", "max": "4", "count": "2", "stddev": "1.4142135623730951", "first": "2", "last": "4",
-		"count_distinct": "2", "percentile": "2", "collect": "[2,4]", "min_by": "2", "max_by": "4", "approx_count_distinct": "2",
+		"sum": "NaN +Inf NaN", "avg": "NaN +Inf NaN", "min": "2 2 -Inf", "max": "NaN +Inf +Inf", "count": "3 3 3",
+		"stddev": "NaN NaN NaN", "corr": "NaN NaN NaN", "count_distinct": "3 3 3", "approx_count_distinct": "3 3 3",
+		"percentile": "NaN +Inf +Inf", "percentile_cont": "NaN +Inf +Inf", "approx_percentile": "NaN +Inf +Inf",
+		"min_by": "2 2 -Inf", "max_by": "NaN +Inf +Inf",
 	} {
-		v := codecs.Value{}
-		spec := Spec{Fn: fn, Arg: oneRow{&v}, Text: fn, Param: 50_000}
-		if fn == "min_by" || fn == "max_by" {
-			spec.By = oneRow{&v}
-		}
-		list, err := Compile([]Spec{spec})
-		if err != nil {
-			t.Fatal(err)
-		}
-		p, b := list.NewGroups(), dataflow.Batch{Times: make([]dataflow.Time, len(values))}
-		for row := range values {
-			v = values[row]
-			var in operand
-			if reason := list.all[0].evaluate(&in, &b, row); reason != "" {
-				t.Fatal(reason)
+		for _, table := range []bool{false, true} {
+			var got []string
+			for _, values := range inputs {
+				got = append(got, fmt.Sprint(foldFloats(t, fn, table, values)))
 			}
-			list.all[0].add(p, p.Find(1, []byte("k")), &in)
-		}
-		got, err := list.all[0].result([]Partial{{p, 0, 0}})
-		if text := string(codecs.AppendJSON(nil, got)); err != nil || text != want {
-			t.Errorf("%s is %s, %v, want %s", fn, text, err, want)
+			if strings.Join(got, " ") != want {
+				t.Errorf("%s (of a table: %t) gives %s, want %s", fn, table, got, want)
+			}
 		}
 	}
+}
+
+func foldFloats(t *testing.T, fn string, table bool, values []float64) float64 {
+	var v codecs.Value
+	spec := Spec{Fn: fn, Arg: oneRow{&v}, Text: fn, Param: 100_000}
+	if second := Named(fn).Second; second != nil && second.IsExpr() {
+		spec.By = oneRow{&v}
+	}
+	list, err := compile([]Spec{spec}, table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	total, in := list.NewGroups(), list.NewOperands()
+	slot := total.Find(1, []byte("k"))
+	for _, x := range values {
+		v = codecs.FloatValue(x)
+		if reason := list.Evaluate(in, &dataflow.Batch{Times: []dataflow.Time{0}}, 0); reason != "" {
+			t.Fatal(reason)
+		}
+		p, restored := list.NewGroups(), list.NewGroups()
+		list.Add(p, p.Find(1, []byte("k")), in)
+		if err := list.Restore(list.Append(nil, p, 0), restored, restored.Find(1, []byte("k"))); err != nil {
+			t.Fatalf("%s of %v: %v", fn, x, err)
+		}
+		list.all[0].join(total, slot, Partial{restored, 0, 0})
+	}
+	result, err := list.all[0].result([]Partial{{total, slot, 0}})
+	if err != nil {
+		t.Fatalf("%s of %v: %v", fn, values, err)
+	}
+	return result.AsFloat()
 }
 
 // The bytes are stored: those of the first kinds by release 0.1, and all by release 0.2.

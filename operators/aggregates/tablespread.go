@@ -15,7 +15,8 @@ import (
 //	n, totals
 //
 // with the texts of the totals, separated by spaces, at the place totals: those of x and x*x and, for corr, of y, y*y
-// and x*y. Decimals are converted to floats. A result is rounded once, and then its root.
+// and x*y. A last total counts the rows with NaN or an infinity, and is left out while it is 0. Decimals are converted
+// to floats. A result is rounded once, and then its root.
 type exactTotals struct{ by bool }
 
 // totalBits is enough for any total: squares of floats are multiples of 2^-2148 and less than 2^2048.
@@ -42,24 +43,24 @@ func (e exactTotals) totals(text string) (totals []*big.Float, ok bool) {
 	if e.by {
 		n = 5
 	}
-	ok = true
 	words := strings.Fields(text)
-	for i := range n {
+	ok = len(words) == 0 || len(words) == n || len(words) == n+1
+	for i := range n + 1 {
 		total := newTotal()
-		if len(words) > 0 {
-			if i >= len(words) {
-				return totals, false
-			}
+		if i < len(words) {
 			_, parsed := total.SetString(words[i])
 			ok = ok && parsed && !total.IsInf() && total.MantExp(nil) > -totalBits && total.MantExp(nil) < totalBits
 		}
 		totals = append(totals, total)
 	}
-	return totals, ok && len(words) <= n
+	return totals, ok
 }
 
 func (e exactTotals) put(p *Groups, w []uint64, n uint64, totals []*big.Float) {
 	w[0], p.scratch = n, p.scratch[:0]
+	if last := len(totals) - 1; totals[last].Sign() == 0 {
+		totals = totals[:last]
+	}
 	for i := 0; i < len(totals) && n > 0; i++ {
 		p.scratch = append(totals[i].Append(p.scratch, 'p', -1), ' ')
 	}
@@ -68,14 +69,19 @@ func (e exactTotals) put(p *Groups, w []uint64, n uint64, totals []*big.Float) {
 
 func (e exactTotals) change(p *Groups, w []uint64, in *operand, apply func(z, x, y *big.Float) *big.Float, n uint64) {
 	totals, _ := e.totals(p.textAt(w[1]))
+	if last := totals[len(totals)-1]; !in.v.IsFinite() || e.by && !in.by.IsFinite() {
+		apply(last, last, big.NewFloat(1))
+		e.put(p, w, w[0]+n, totals)
+		return
+	}
 	x := exactly(in.v)
 	row := []*big.Float{x, newTotal().Mul(x, x)}
 	if e.by {
 		y := exactly(in.by)
 		row = append(row, y, newTotal().Mul(y, y), newTotal().Mul(x, y))
 	}
-	for i, total := range totals {
-		apply(total, total, row[i])
+	for i, value := range row {
+		apply(totals[i], totals[i], value)
 	}
 	e.put(p, w, w[0]+n, totals)
 }
@@ -108,6 +114,9 @@ func (e exactTotals) result(a *accumulator, parts []Partial) (codecs.Value, erro
 	}
 	if n < 2 {
 		return codecs.NullValue(), nil
+	}
+	if sums[len(sums)-1].Sign() != 0 {
+		return codecs.FloatValue(math.NaN()), nil
 	}
 	number := new(big.Rat).SetUint64(n)
 	// spread returns n times the sum of the products of the distances from the means of two arguments.

@@ -2,6 +2,7 @@ package aggregates
 
 import (
 	"encoding/binary"
+	"math"
 	"math/big"
 
 	"leat/codecs"
@@ -82,7 +83,9 @@ func (p *Groups) storeScales(w []uint64, counts []uint64) {
 func (tableSums) retract(p *Groups, w []uint64, in *operand) {
 	switch v := in.v; v.Kind {
 	case codecs.Float:
-		if v.Num<<1 != 0 {
+		if !v.IsFinite() {
+			p.countNonFinite(w, nonFiniteIndex(v), math.MaxUint64) // -1
+		} else if v.Num<<1 != 0 {
 			p.addFloat(w, v.Num^signBit)
 		}
 	case codecs.Int:

@@ -24,9 +24,7 @@ func acceptedValues(fn *Function) []codecs.Value {
 	if !fn.Numbers {
 		pool = append(pool, texts...)
 	}
-	if fn.ForSQL {
-		pool = append(pool, f(math.NaN()), f(math.Inf(1)), f(math.Inf(-1)))
-	}
+	pool = append(pool, f(math.NaN()), f(math.Inf(1)), f(math.Inf(-1)))
 	for k, v := range pool {
 		pool[k] = codecstest.AsKind(v, fn.Only)
 	}

@@ -6,10 +6,9 @@ import (
 	"leat/codecs"
 )
 
-// typedSum returns the sum of numbers that all count as decimals, or all as floats, whatever their kinds are. A sum of
-// integers that does not fit in 64 bits is no error, but a decimal.
+// typedSum returns the sum of numbers that all count as decimals, or all as floats, whatever their kinds are.
 func typedSum(kind codecs.Kind) Function {
-	plain := sums{wide: true}
+	plain := sums{signed: true}
 	return Function{
 		Numbers: true, InAnyOrder: true,
 		Type: func(Argument) *codecs.Type {
@@ -27,8 +26,6 @@ type typedSums struct {
 	kind   codecs.Kind
 }
 
-const nonFiniteWords = 3
-
 func nonFinite(w []uint64) []uint64 { return w[len(w)-nonFiniteWords:] }
 
 func (s typedSums) layout() (n int, places []int) {
@@ -44,11 +41,8 @@ func (s typedSums) admit(w []uint64, in *operand, n uint64) (finite bool) {
 	case v.Kind == codecs.Float && s.kind == codecs.Decimal && v.IsFinite():
 		digits, _ := v.Digits()
 		in.v = codecs.DecimalValue(digits)
-	case v.IsFinite():
-	case math.IsNaN(v.Float()):
-		nonFinite(w)[0] += n
-	default:
-		nonFinite(w)[1+v.Num>>63] += n
+	case !v.IsFinite():
+		nonFinite(w)[nonFiniteIndex(v)] += n
 	}
 	return in.v.IsFinite()
 }
@@ -75,13 +69,8 @@ func (s typedSums) result(a *accumulator, parts []Partial) (codecs.Value, error)
 	for _, part := range parts {
 		addCounters(n[:], nonFinite(part.words(a)))
 	}
-	switch {
-	case n[0] > 0 || n[1] > 0 && n[2] > 0:
-		return codecs.FloatValue(math.NaN()), nil
-	case n[1] > 0:
-		return codecs.FloatValue(math.Inf(1)), nil
-	case n[2] > 0:
-		return codecs.FloatValue(math.Inf(-1)), nil
+	if v, has := nonFiniteSum(n); has {
+		return v, nil
 	}
 	return s.finite.result(a, parts)
 }

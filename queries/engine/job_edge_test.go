@@ -174,7 +174,7 @@ func TestSemantics04StateIsBounded(t *testing.T) {
 	}
 }
 
-func TestIntegerOverflowIsADeadRow(t *testing.T) {
+func TestSumsBeyond64BitsAreExact(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{
 		`{"t":1,"k":"a","v":9223372036854775807}`, `{"t":1,"k":"a","v":9223372036854775809}`, `{"t":1,"k":"b","v":9223372036854775807}`,
@@ -183,15 +183,9 @@ func TestIntegerOverflowIsADeadRow(t *testing.T) {
 	got := runTrial(t, b, countSpec, Options{})
 	checkConservation(t, got)
 	querytest.WantRows(t, "results", got.Results,
+		`{"k":"a","n":2,"s":18446744073709551616,"window_start":0,"window_end":10}`,
 		`{"k":"b","n":1,"s":9223372036854775807,"window_start":0,"window_end":10}`,
 		`{"k":"c","n":3,"s":9223372036854775807,"window_start":0,"window_end":10}`)
-	// {"k":"a","n":2,"s":null,"window_start":0,"window_end":10}
-	querytest.WantRows(t, "dead letters", got.DeadLetters, `{"topic":"in","partition":null,"offset":null,"operator":"aggregate",`+
-		`"reason":"integer overflow in sum(v)",`+
-		`"value_b64":"eyJrIjoiYSIsIm4iOjIsInMiOm51bGwsIndpbmRvd19zdGFydCI6MCwid2luZG93X2VuZCI6MTB9"}`)
-	if got.Rows.FailedPanes != 1 || got.Rows.Used != 6 {
-		t.Errorf("rows %+v", got.Rows)
-	}
 }
 
 func TestStart(t *testing.T) {

@@ -14,8 +14,8 @@ type cell struct {
 	t     int64
 }
 
-// fold computes aggregate i over the rows of a group, which are given by partition. It returns null and false if a sum
-// of integers overflows or a result with floats is not finite.
+// fold computes aggregate i over the rows of a group, which are given by partition. It returns null and false if a
+// result with floats is not finite.
 func (a *Aggregate) fold(rows [][]entry, i int) (value, bool) {
 	f := a.function()
 	var parts []part // by partition and pane
@@ -269,7 +269,10 @@ func sum(all []cell, average bool) value {
 	case decimals:
 		v, err = ofDecimal(exact, scale)
 	default:
-		v, _ = ofWhole(exact.Num())
+		var fits bool
+		if v, fits = ofWhole(exact.Num()); !fits {
+			v, err = ofDecimal(exact, 0)
+		}
 	}
 	if err != nil {
 		return value{}

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/queries/manage"
 	"leat/queries/manage/status"
 	"leat/queries/querytest"
 )
@@ -48,10 +49,11 @@ func TestHistory(t *testing.T) {
 func TestAllGroupsFail(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const most = `"v":9223372036854775807}`
+		const most = `"v":1e308}`
 		b := querytest.Bus(t, []string{`{"t":1,` + most, `{"t":2,` + most, `{"t":3,` + most, `{"t":50,"v":1}`})
-		m := startManager(t, b, "one")
-		m.create(`{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":"10ms"},"aggregate":{"n":"sum(v)"}}`)
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Sinks = b.Sinks() })
+		m.create(`{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":"10ms"},"aggregate":{"n":"sum(v)"},
+			"on_error":{"topic":"errors"}}`)
 		s := m.status("q")
 		if s.Rows.FailedPanes != 1 || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "1 have failed") {
 			t.Errorf("status %+v", s)

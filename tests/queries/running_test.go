@@ -118,22 +118,6 @@ func TestSemantics04RunningGroups(t *testing.T) {
 	})
 }
 
-// TestRunningGroupsThatFail: a change that cannot be computed is skipped, and the query keeps running.
-func TestRunningGroupsThatFail(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b := querytest.Bus(t, []string{`{"t":1,"k":"a","v":9223372036854775807}`, `{"t":2,"k":"a","v":9223372036854775809}`})
-		m := startManager(t, b, "one")
-		m.create(strings.Replace(runningSpec, `"count()"`, `"sum(v)"`, 1) + `"ttl":10}`)
-		querytest.Append(t, b, 0, `{"t":50,"k":"b","v":7}`)
-		m.wantResults(`{"k":"b","n":7}`)
-		if s := m.status("q"); s.State != "running" || s.Rows.FailedPanes != 1 {
-			t.Errorf("status %+v", s)
-		}
-		m.stop()
-	})
-}
-
 // TestRunningGroupsDoNotWait: groups that never end need no watermark, so no partition waits for another, not even for
 // an empty one.
 func TestRunningGroupsDoNotWait(t *testing.T) {

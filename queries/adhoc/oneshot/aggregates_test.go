@@ -34,7 +34,7 @@ func TestOneShotAggregates(t *testing.T) {
 	}
 	logs["t"] = testLog(t, []testRecord{{1, `{"x":18446744073709551615}`}, {1, `{"x":1}`}})
 	out := runQuery(t, logs, `{"source":{"topic":"t","partition":0},"aggregate":{"aggs":[{"fn":"sum","field":"x"}]}}`)
-	if got := joined(out.Aggregates); got != "{\"key\":\"\",\"count\":2,\"sum_x\":18446744073709552000}\n" {
+	if got := joined(out.Aggregates); got != "{\"key\":\"\",\"count\":2,\"sum_x\":18446744073709551616}\n" {
 		t.Errorf("a sum of more than 64 bits is %s", got)
 	}
 }

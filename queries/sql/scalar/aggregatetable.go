@@ -53,7 +53,7 @@ var aggregateFunctions = []function{
 	{name: "approx_count_distinct", takes: "any", gives: "int8", eval: unordered(estimatedCountOf),
 		doc: "`count(DISTINCT x)` with a standard error of 0.81 %, and little memory over a stream; not in Postgres"},
 	{name: "approx_percentile", takes: "float8 float8", gives: "float8", eval: unordered(estimatedPercentileOf),
-		doc: "`approx_percentile(x, 0.9)` is `percentile_disc` of the finite values, off by at most 0.4 %, with " +
+		doc: "`approx_percentile(x, 0.9)` is `percentile_disc`, off by at most 0.4 %, with " +
 			"little memory; not in Postgres"},
 }
 
