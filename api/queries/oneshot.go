@@ -108,6 +108,8 @@ type FoundIn struct {
 	Partition int32      `json:"partition"`
 	Next      log.Offset `json:"next_offset"`
 	Consumed  int        `json:"consumed"`
+	// Skipped counts the consumed records that cannot be decoded, have no valid event time, or fail an expression.
+	Skipped int `json:"skipped,omitempty"`
 }
 
 // Query answers POST /broker/query: one range of one partition.
@@ -131,7 +133,9 @@ func (h *Once) Query(req *transport.Request) (a Found, err error) {
 	})
 	return Found{
 		Rows: transport.NotNil(found.Rows), Aggregates: transport.NotNil(found.Aggregates),
-		Source: FoundIn{q.Source.Topic, transport.OrNull(q.Source.Group), q.Source.Partition, found.Next, found.Consumed},
+		Source: FoundIn{
+			q.Source.Topic, transport.OrNull(q.Source.Group), q.Source.Partition, found.Next, found.Consumed, found.Skipped,
+		},
 	}, err
 }
 
@@ -159,6 +163,9 @@ type JoinStats struct {
 	OuterRight   int    `json:"outer_right"`
 	DedupeOnce   bool   `json:"dedupe_once"`
 	Truncated    bool   `json:"truncated"`
+	// These are like FoundIn.Skipped.
+	LeftSkipped  int `json:"left_skipped,omitempty"`
+	RightSkipped int `json:"right_skipped,omitempty"`
 }
 
 // Join answers POST /broker/join: one range each of two partitions.
@@ -187,7 +194,7 @@ func (h *Once) Join(req *transport.Request) (a Joined, err error) {
 		Rows: transport.NotNil(found.Rows), Next: JoinedOffsets{found.Next[0], found.Next[1]},
 		Stats: JoinStats{
 			found.Scanned[0], found.Scanned[1], len(found.Rows), found.Watermark, found.Outer[0], found.Outer[1], found.Once,
-			found.Truncated,
+			found.Truncated, found.Skipped[0], found.Skipped[1],
 		},
 	}, err
 }

@@ -216,6 +216,9 @@ func (h *Handler) downloadView(req *transport.Request, r viewRequest) error {
 	if err != nil {
 		return err
 	}
+	if rows.Check() != nil {
+		return rows.Close()
+	}
 	contentType, write := transport.TypeNDJSON, rows.WriteNDJSON
 	if r.format == "csv" {
 		contentType, write = typeCSV, rows.WriteCSV

@@ -234,9 +234,10 @@ func ScanHeaders(
 	return end, nil
 }
 
-// FilterWarning describes the first error of a filter in a request, which leaves out the rows for which it fails.
-func FilterWarning(first error) string {
-	return "the filter fails for some rows, which are left out: " + Truncate(first.Error(), MaxReasonBytes)
+// FilterError returns the error of a request whose filter has failed for a row.
+func FilterError(cause error) error {
+	return fault.New(fault.Unprocessable, "row_failed", "the filter fails for a row: %s; add a condition before it that "+
+		"excludes such rows", Truncate(cause.Error(), MaxReasonBytes))
 }
 
 // Details returns the details in the headers of a result, for codecs.MergeDetails; nil if it has none.

@@ -72,7 +72,7 @@ func TestViewInOrder(t *testing.T) {
 }
 
 // TestViewEndsAtABoundOfItsWindows: a sorted scan stops once it has passed a bound of the filter. So the oldest window,
-// for which the filter would fail, causes a warning only in another sort order.
+// for which the filter would fail, fails the call only in another sort order.
 func TestViewEndsAtABoundOfItsWindows(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -81,18 +81,19 @@ func TestViewEndsAtABoundOfItsWindows(t *testing.T) {
 		defer m.stop()
 		m.create(liveSpec)
 		for _, c := range []struct {
-			by, filter     string
-			rows, warnings int
+			by, filter string
+			rows       int // 0 if it fails
 		}{
-			{"-window_start", "k > 0 and window_start >= 20", 2, 0},
-			{"-window_end,k", "k > 0 and 30 < window_end", 1, 0},
-			{"window_start", "k > 0 and window_start >= 20", 2, 1},
-			{"-window_start", "k > 0 and window_start < 30", 2, 1},
-			{"-window_start", "k > 0 and window_start >= 30 or n == 1", 3, 1},
-			{"-k", "k > 0 and window_start >= 20", 2, 1},
+			{"-window_start", "k > 0 and window_start >= 20", 2},
+			{"-window_end,k", "k > 0 and 30 < window_end", 1},
+			{"window_start", "k > 0 and window_start >= 20", 0},
+			{"-window_start", "k > 0 and window_start < 30", 0},
+			{"-window_start", "k > 0 and window_start >= 30 or n == 1", 0},
+			{"-k", "k > 0 and window_start >= 20", 0},
+			{"-k", `k != "a" and k > 0 and window_start >= 20`, 2},
 		} {
 			page, err := m.Views.ViewInOrder(t.Context(), "q", view.Order{By: c.by, Filter: c.filter, Limit: 10})
-			if err != nil || len(page.Rows) != c.rows || len(page.Warnings) != c.warnings || page.Next != "" {
+			if (fault.CodeOf(err) == "row_failed") != (c.rows == 0) || len(page.Rows) != c.rows || page.Next != "" {
 				t.Errorf("%+v: %s, the warnings %q, and %v", c, page.Rows, page.Warnings, err)
 			}
 		}

@@ -2739,9 +2739,11 @@ export interface operations {
                         stats: {
                             dedupe_once: boolean;
                             left_scanned: number;
+                            left_skipped?: number;
                             outer_left: number;
                             outer_right: number;
                             right_scanned: number;
+                            right_skipped?: number;
                             rows: number;
                             truncated: boolean;
                             watermark_ms: number | null;
@@ -2856,6 +2858,7 @@ export interface operations {
                             group: string | null;
                             next_offset: number;
                             partition: number;
+                            skipped?: number;
                             topic: string;
                         };
                     };

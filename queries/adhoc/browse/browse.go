@@ -170,7 +170,7 @@ type scan struct {
 	decoder codecs.Decoder
 	keys    *recordkey.Reader
 	filter  dataflow.Expr
-	failed  bool              // the filter has failed for a record
+	failure error             // of the filter
 	whole   int               // column of the whole record
 	shorten *codecs.Shortener // of the whole record
 	meta    []dataflow.MetaColumn
@@ -355,18 +355,18 @@ func (s *scan) take(ctx context.Context, p int32, records []log.Record) error {
 			s.trim()
 		}
 	}
-	return nil
+	return s.failure
 }
 
-// holds reports whether the filter is true for a row. It returns false if the filter fails.
+// holds reports whether the filter is true for a row. If the filter fails, it sets s.failure.
 func (s *scan) holds(row int) bool {
 	if s.task.Step() != nil {
 		return false
 	}
 	s.batch.BeginRow()
 	v, err := s.filter.Eval(&s.batch, row)
-	if err != nil && !s.failed && !errors.Is(err, dataflow.ErrStopped) {
-		s.failed, s.found.Warnings = true, append(s.found.Warnings, output.FilterWarning(err))
+	if err != nil && s.failure == nil && !errors.Is(err, dataflow.ErrStopped) {
+		s.failure = output.FilterError(fmt.Errorf("partition %d, offset %d: %w", s.batch.Partition, s.batch.Offsets[row], err))
 	}
 	return err == nil && v.Bool()
 }

@@ -41,8 +41,8 @@ func TestBrowse(t *testing.T) {
 		{"the newest of a partition", func(b *Request) { b.Partition, b.Limit = 0, 1 }, 1, `0/2 {"a":3}`},
 		{"from an offset on", func(b *Request) { b.Partition, b.From, b.Limit = 0, 0, 1 }, 1, `0/0 {"a":1}`},
 		{"past the end", func(b *Request) { b.Partition, b.From = 0, 9 }, 0, ""},
-		{"a filter, which does not hold where it fails", func(b *Request) { b.Partition, b.Filter = 0, "a > 1" }, 1, `0/2 {"a":3}`},
-		{"a filter over all partitions", func(b *Request) { b.Filter = "a > 0" }, 3, ""},
+		{"a filter, which does not hold for a broken record", func(b *Request) { b.Partition, b.Filter = 0, "a > 1" }, 1, `0/2 {"a":3}`},
+		{"a filter over all partitions", func(b *Request) { b.Filter = `a != "x" and a > 0` }, 3, ""},
 		{"before the first time", func(b *Request) { b.Since = 0 }, 5, ""},
 	} {
 		b := newest
@@ -61,6 +61,10 @@ func TestBrowse(t *testing.T) {
 	}
 	if answer.Records[0].Text != "broken" {
 		t.Errorf("the text is %q", answer.Records[0].Text)
+	}
+	newest.Topic, newest.Filter, newest.Limit = "in", "a > 0", 9
+	if _, err := m.Browse(t.Context(), newest); fault.CodeOf(err) != "row_failed" {
+		t.Errorf("a filter that fails for a record: %v", err)
 	}
 	for _, filter := range []string{"a >", "a + 1"} {
 		one.Topic, one.Filter = "in", filter

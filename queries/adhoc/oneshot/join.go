@@ -43,6 +43,7 @@ type Joined struct {
 	Rows      []json.RawMessage
 	Next      [2]log.Offset
 	Scanned   [2]int
+	Skipped   [2]int // see QueryRows
 	Outer     [2]int // number of unmatched rows by side, whether returned or not
 	Watermark *int64 // the lower of the highest event times of both sides, nil if one side is empty
 	Once      bool
@@ -126,6 +127,7 @@ func (j *Join) Run(ctx context.Context, reader output.Reader, ranges [2]Range, l
 			return out, err
 		}
 	}
+	out.Skipped = in.skipped
 	if in.keysOnly {
 		j.join(in.rows[0], in.rows[1], &Joined{}, limits.Answer) // marks the wanted rows
 		if err := cmp.Or(in.reload(ctx, 0), in.reload(ctx, 1)); err != nil {
@@ -147,6 +149,7 @@ func (j *Join) keep(scan *scan, side *joinSide, rows *[]joinRow, room int) (kept
 			break
 		}
 		if scan.bad[row] {
+			scan.skipped++
 			continue
 		}
 		key, text = key[:0], text[:0]

@@ -19,7 +19,8 @@ type joinInput struct {
 	account *workload.Account
 
 	rows     [2][]joinRow
-	held     int  // bytes of rows
+	held     int // bytes of rows
+	skipped  [2]int
 	keysOnly bool // the JSON of the rows has been dropped
 }
 
@@ -32,6 +33,7 @@ func (in *joinInput) read(ctx context.Context, side int, r Range) (next log.Offs
 		room -= room / 4 // the right side has to advance too
 	}
 	s := &scan{source: in.source(side), account: in.account, kept: in.held}
+	defer func() { in.skipped[side] = s.skipped }()
 	return s.run(ctx, in.reader, r, in.limits.Records, func() (bool, error) {
 		first := len(in.rows[side])
 		bytes := in.join.keep(s, &in.join.sides[side], &in.rows[side], max(0, min(unread, room-in.held)))

@@ -1,8 +1,8 @@
 // Package oneshot implements POST /broker/query and /broker/join: it reads a range of records once and returns the
 // result. It stores nothing.
 //
-// Records that are not JSON objects or cannot be decoded in the format of the source are skipped, as are records
-// without a valid event time. A condition that fails for a record counts as false.
+// Records that are not JSON objects or cannot be decoded in the format of the source are skipped and counted,
+// as are records without a valid event time and those for which an expression fails.
 //
 // The package has its own executor, because a plan (see plan.Plan.Once) would change these released answers:
 //
@@ -10,8 +10,8 @@
 //     records that it has read, and the exact offset at which to continue. A plan fails at such a limit.
 //   - Rows are grouped by the text of their keys, so the number 1 and the string "1" are one group. The operators of a
 //     plan compare typed keys.
-//   - Numeric aggregates ignore values of other kinds, and a sum that overflows becomes a float. The count of the group
-//     still includes such a row. A plan rejects the row or the group as a dead letter.
+//   - Numeric aggregates ignore values of other kinds. The count of the group still includes such a row. A plan rejects
+//     the row as a dead letter.
 //   - One pass returns both the first matching rows and the aggregates. A plan has one result.
 //   - A join returns its pairs in the order of the left input, followed by the unmatched rows of each side. It counts
 //     the unmatched rows of both sides even in an inner join or a truncated answer, and "dedupe_once" keeps only the
@@ -84,6 +84,7 @@ type scan struct {
 	source  *Source
 	batch   dataflow.Batch
 	bad     []bool // by row of the batch
+	skipped int    // see QueryRows.Skipped
 	rest    int    // rows of the batch that were not taken because ctx had ended or a limit was reached
 	kept    int    // bytes that the caller of run holds for the rows so far
 	task    *workload.Task

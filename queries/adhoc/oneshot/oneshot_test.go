@@ -112,8 +112,12 @@ func TestOneShotQuery(t *testing.T) {
 		if got := joined(out.Aggregates); got != c.aggregates {
 			t.Errorf("%s: aggregates\n%swant\n%s", c.body, got, c.aggregates)
 		}
-		if out.Next != 6 || out.Consumed != 6 {
-			t.Errorf("%s: next %d, consumed %d", c.body, out.Next, out.Consumed)
+		skipped := 2
+		if strings.Contains(c.body, `"gt"`) || strings.Contains(c.body, "amount > 2") { // these fail for the text
+			skipped++
+		}
+		if out.Next != 6 || out.Consumed != 6 || out.Skipped != skipped {
+			t.Errorf("%s: next %d, consumed %d, skipped %d", c.body, out.Next, out.Consumed, out.Skipped)
 		}
 	}
 }

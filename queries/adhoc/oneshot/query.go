@@ -55,6 +55,7 @@ type QueryRows struct {
 	Aggregates []json.RawMessage // by window and key
 	Next       log.Offset        // after the last record read
 	Consumed   int               // records read
+	Skipped    int               // those of them that are bad, or for which an expression has failed
 }
 
 // ParseQuery parses a body. The query is nil if there are problems. It is not safe for concurrent
@@ -244,6 +245,7 @@ func (q *Query) Run(ctx context.Context, reader output.Reader, r Range, limits L
 	a.out.Next, a.out.Consumed, err = scan.run(ctx, reader, r, limits.Records, func() (bool, error) {
 		return a.take(scan, rows)
 	})
+	a.out.Skipped = scan.skipped
 	if err == nil {
 		err = rows.end()
 	}
@@ -298,12 +300,13 @@ func (q *Query) selectRows(s *scan, from, to int) (end int, stopped bool, err er
 			return row, false, nil
 		}
 		if s.bad[row] {
+			s.skipped++
 			continue
 		}
 		if s.task.Step() != nil {
 			return row, true, nil
 		}
-		holds, err := q.holds(b, row)
+		holds, err := q.holds(s, row)
 		switch {
 		case errors.Is(err, dataflow.ErrStopped):
 			return row, true, nil
@@ -368,9 +371,10 @@ func (a *answer) group(key []byte, window int64) *group {
 	return g
 }
 
-// holds reports whether the filter is true for a row, and computes its values. A failed expression counts as false;
-// only too much work, or being stopped, is an error.
-func (q *Query) holds(b *dataflow.Batch, row int) (bool, error) {
+// holds reports whether the filter is true for a row, and computes its values. A row for which an expression fails is
+// skipped; only too much work, or being stopped, is an error.
+func (q *Query) holds(s *scan, row int) (bool, error) {
+	b := &s.batch
 	b.BeginRow()
 	v, err := codecs.BoolValue(true), error(nil)
 	if q.filter != nil {
@@ -385,6 +389,8 @@ func (q *Query) holds(b *dataflow.Batch, row int) (bool, error) {
 	case errors.Is(err, dataflow.ErrTooMuchWork):
 		return false, fault.New(fault.Unprocessable, "too_much_work", "%s/%d at offset %d: %w",
 			q.Source.Topic, q.Source.Partition, b.Offsets[row], err)
+	case err != nil:
+		s.skipped++
 	}
 	return err == nil && v.Bool(), nil
 }
@@ -425,7 +431,7 @@ func (q *Query) groupKey(dst []byte, b *dataflow.Batch, row int) []byte {
 func (a *answer) appendGroup(dst []byte, g *group) []byte {
 	parts := []aggregates.Partial{a.cells.Partial(g.slot, 0)}
 	result := func(i int) codecs.Value {
-		v, _ := a.query.list.Result(i, parts) // a sum that does not fit is a float here
+		v, _ := a.query.list.Result(i, parts) // a float that is out of range is null
 		return v
 	}
 	dst = codecs.AppendJSONString(append(dst, `{"key":`...), g.key)

@@ -2,7 +2,6 @@ package view
 
 import (
 	"context"
-	"slices"
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
@@ -14,7 +13,7 @@ import (
 // filter is a condition on rows. A nil filter holds for all. It is not safe for concurrent use.
 type filter struct {
 	condition condition
-	failure   error // of the first row for which the condition has failed
+	failure   error // of the first row for which the condition has failed; the reader has to return it
 	decoder   codecs.Decoder
 	batch     dataflow.Batch
 	texts     [1][]byte
@@ -45,7 +44,7 @@ func (v *Views) newFilter(ctx context.Context, q *catalogue.Query, text string) 
 	return &filter{condition: condition, decoder: jsoncodec.NewTyped(condition.Paths, row)}, nil
 }
 
-// holds reports whether the condition is true for a row. It is not if the expression fails.
+// holds reports whether the condition is true for a row. It is not if the expression fails, see err.
 func (f *filter) holds(row []byte) bool {
 	if f == nil {
 		return true
@@ -56,8 +55,8 @@ func (f *filter) holds(row []byte) bool {
 	}
 	f.batch.BeginRow()
 	v, err := f.condition.Filter.Eval(&f.batch, 0)
-	if f.failure == nil {
-		f.failure = err
+	if err != nil && f.failure == nil {
+		f.failure = output.FilterError(err)
 	}
 	return err == nil && v.Bool()
 }
@@ -69,13 +68,18 @@ func (f *filter) forget() {
 	}
 }
 
-// warnings says why the filter may not select the rows that were meant, judging by the rows so far.
-func (f *filter) warnings() []string {
-	switch {
-	case f == nil:
+// err returns the error of the first row for which the condition has failed.
+func (f *filter) err() error {
+	if f == nil {
 		return nil
-	case f.failure != nil:
-		return append(slices.Clip(f.condition.Warnings), output.FilterWarning(f.failure))
+	}
+	return f.failure
+}
+
+// warnings says why the filter may not select the rows that were meant.
+func (f *filter) warnings() []string {
+	if f == nil {
+		return nil
 	}
 	return f.condition.Warnings
 }

@@ -129,7 +129,7 @@ func (rows *Rows) page(ctx context.Context, limit int) (page Page) {
 	size := 0
 	for r := range rows.records() {
 		if !rows.filter.holds(r.row) {
-			if rows.filter.failsFromHereOn(&rows.index.ordering) {
+			if rows.filter.err() != nil || rows.filter.failsFromHereOn(&rows.index.ordering) {
 				break
 			}
 			if ctx.Err() == nil {

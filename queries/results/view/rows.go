@@ -74,13 +74,13 @@ func (rows *Rows) All(ctx context.Context) iter.Seq[json.RawMessage] {
 	}
 }
 
-// triedRows is the number of rows on which Warnings tries the filter.
+// triedRows is the number of rows on which Check tries the filter.
 const triedRows = 1000
 
-// Warnings says why the filter may not select the rows that were meant. It judges by the rows that have been read and
-// by the first ones, so it can be called before a download, but not while rows are being read.
-func (rows *Rows) Warnings() []string {
-	if f := rows.filter; f != nil && f.failure == nil {
+// Check tries the filter on the first rows, so that a download can be refused before it begins. It must not be called
+// while rows are being read.
+func (rows *Rows) Check() error {
+	if f := rows.filter; f != nil {
 		n := 0
 		for r := range rows.records() {
 			f.holds(r.row)
@@ -89,11 +89,15 @@ func (rows *Rows) Warnings() []string {
 			}
 		}
 	}
-	return rows.filter.warnings()
+	return rows.filter.err()
 }
 
-// Close has to be called once. It returns a fault that can be retried if rows could not be read.
-func (rows *Rows) Close() error { return cmp.Or(rows.cursor.Close(), rows.stopped) }
+// Warnings says why the filter may not select the rows that were meant.
+func (rows *Rows) Warnings() []string { return rows.filter.warnings() }
+
+// Close has to be called once. It returns the error of the filter, or a fault that can be retried if rows could not be
+// read.
+func (rows *Rows) Close() error { return cmp.Or(rows.cursor.Close(), rows.stopped, rows.filter.err()) }
 
 // selected returns the records that pass the filter, up to the limit.
 func (rows *Rows) selected(ctx context.Context) iter.Seq[record] {
@@ -106,7 +110,7 @@ func (rows *Rows) selected(ctx context.Context) iter.Seq[record] {
 				return
 			}
 			if !rows.filter.holds(r.row) {
-				if rows.filter.failsFromHereOn(&rows.index.ordering) {
+				if rows.filter.err() != nil || rows.filter.failsFromHereOn(&rows.index.ordering) {
 					return
 				}
 				continue

@@ -157,13 +157,8 @@ func (m filterMeter) Release() {
 // Resumed reports whether the subscription lacks the present rows. It may only be called before Next.
 func (s *Subscription) Resumed() bool { return s.present == nil }
 
-// Warnings is like Rows.Warnings. It may only be called before Next.
-func (s *Subscription) Warnings() []string {
-	if s.present != nil {
-		return s.present.Warnings()
-	}
-	return s.filter.warnings()
-}
+// Warnings is like Rows.Warnings.
+func (s *Subscription) Warnings() []string { return s.filter.warnings() }
 
 // Offset returns the text with which another subscription continues after the last successful call of Next.
 func (s *Subscription) Offset() string { return s.at.String() }
@@ -291,7 +286,7 @@ func (s *Subscription) readChanges(
 		if row != nil && s.filter.holds(row) {
 			s.show(r.group)
 			failed = take(s.change(r.keyValues(), row))
-		} else if s.hide(r.group) {
+		} else if failed = s.filter.err(); failed == nil && s.hide(r.group) {
 			failed = take(s.change(r.keyValues(), nil))
 		}
 		return failed == nil
