@@ -120,8 +120,8 @@ func (h *produceHandler) warnOfFormat(p *produceOptions, blocks ...*log.Block) {
 		p.adviseResend(fmt.Sprintf("queries read topic %q as %s, but the subject %q has another format: send the records "+
 			"with %s", p.topic.Name, format, e.Subject, howto.Subject.For(p.topic.Name+"-value")))
 	case e == nil && slices.ContainsFunc(blocks, hasJSON):
-		p.adviseResend(fmt.Sprintf("the records are stored as JSON, but queries read topic %q as %s: "+
-			"to encode them, send them with %s", p.topic.Name, format, howto.Subject.For(p.topic.Name+"-value")))
+		p.warnings = append(p.warnings, fmt.Sprintf("the records are stored as JSON, but Kafka's consumers of topic %q may "+
+			"expect %s: to encode records, send them with %s", p.topic.Name, format, howto.Subject.For(p.topic.Name+"-value")))
 	}
 }
 

@@ -27,6 +27,7 @@ type decoder struct {
 	paths         []codecs.Path // without codecs.RecordType
 	typeColumns   []int         // the columns of that path
 	bare          *writer
+	plain         *writer // decodes JSON objects in place of bare; nil if there is no need
 	tombstones    *writer // refuses empty records; nil if bare handles them
 	byID          map[uint32]*writer
 	byFingerprint map[uint64]*writer
@@ -81,15 +82,28 @@ func (f *format) newDecoder(paths []codecs.Path) *decoder {
 	case f.bare != nil:
 		d.bare = d.newWriter(f.bare, "the schema of the file")
 	case f.reader == nil:
-		d.bare = &writer{decoder: d.withTypes(f.ignoringMarks(jsoncodec.New(d.paths)), false, "")}
+		d.bare = d.newJSONWriter()
 	default:
 		d.bare = d.newWriter(f.unframed(d.paths), f.text)
+		if f.readsJSON {
+			d.plain = d.newJSONWriter()
+		}
 	}
 	// An empty record is valid Protobuf, but where messages have frames it is a tombstone.
 	if f.translated && f.reader != nil && f.reader.proto != nil {
 		d.tombstones = &writer{refused: "the record has no value"}
 	}
 	return d
+}
+
+func (d *decoder) newJSONWriter() *writer {
+	return &writer{decoder: d.withTypes(d.format.ignoringMarks(jsoncodec.New(d.paths)), false, "")}
+}
+
+// isPlain reports whether a record is for d.plain. It must begin with the brace, because white space is also the length
+// of a text in Avro, and a tag in Protobuf.
+func (d *decoder) isPlain(v []byte) bool {
+	return len(v) > 0 && v[0] == '{' && d.plain != nil && jsoncodec.Valid(v) == nil
 }
 
 // newFieldWriter returns a writer that decodes d.paths from all records of s.
@@ -291,7 +305,8 @@ func (d *decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 		d.forget()
 		return d.bad
 	}
-	if !slices.ContainsFunc(values, mayBeFramed) && d.bare.decoder != nil && d.tombstones == nil {
+	isSpecial := func(v []byte) bool { return mayBeFramed(v) || d.isPlain(v) }
+	if !slices.ContainsFunc(values, isSpecial) && d.bare.decoder != nil && d.tombstones == nil {
 		return d.bare.decoder.Decode(values, into)
 	}
 	d.deal(values)
@@ -343,7 +358,7 @@ func (d *decoder) uniform(values [][]byte) *writer {
 func (d *decoder) nextRound(values [][]byte, into *codecs.Columns) {
 	var waiting []*writer
 	for _, w := range d.used {
-		if w == d.bare {
+		if w == d.bare || w == d.plain {
 			waiting = append(waiting, w)
 		} else {
 			d.decode(w, into)
@@ -411,6 +426,9 @@ func (d *decoder) writerOf(v []byte) (w *writer, value []byte) {
 func (d *decoder) findWriter(v []byte) (w *writer, value []byte) {
 	if len(v) == 0 && d.tombstones != nil {
 		return d.tombstones, v
+	}
+	if d.isPlain(v) {
+		return d.plain, v
 	}
 	if !mayBeFramed(v) {
 		return d.bare, v

@@ -14,6 +14,7 @@ import (
 	"leat/codecs/codecstest"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/codecs/jsoncodec"
 	"leat/codecs/protocodec"
 )
 
@@ -115,6 +116,9 @@ func (f *frameTrial) plain(t testing.TB, spec codecs.FormatSpec, record []byte, 
 				return read(writer, reader), rest
 			}
 		}
+	}
+	if spec.Name == "" && len(record) > 0 && record[0] == '{' && jsoncodec.Valid(record) == nil {
+		return plainJSON(t, paths), record
 	}
 	switch spec.Topic {
 	case "avro":

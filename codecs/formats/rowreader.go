@@ -50,7 +50,7 @@ func (r *RowReader) NameFloats() {
 func (r *RowReader) setBare(c *Codec) {
 	f := &format{library: r.library, topic: r.topic, subject: r.topic + "-value", asWritten: true}
 	f.text = "the schema of the topic"
-	f.details = r.floats
+	f.details, f.readsJSON = r.floats, r.follows
 	if c.RowType() != nil {
 		f.reader = c.schema
 	}

@@ -50,6 +50,7 @@ func (l *Library) source(ctx context.Context, spec codecs.FormatSpec, translated
 	f.omitsExtensions = spec.OmitExtensions
 	f.unpacksAny = spec.UnpackAny
 	f.widerNumbers = spec.WiderNumbers
+	f.readsJSON = spec.Name == "" && spec.Written == "" && !spec.Keys
 	if f.filters && spec.Pin != "" && !l.pinHasType(spec) {
 		spec.Pin = "" // an edit has changed the message
 	}
@@ -142,6 +143,7 @@ type format struct {
 	unpacksAny      bool
 	widerNumbers    bool
 	translated      bool // see Library.TranslatedSource
+	readsJSON       bool // an unframed record that is a valid JSON object is read as JSON, whatever the schema is
 
 	singles        *codecs.Singles // of reader; nil unless the format is that of a source
 	hasWiderFloats atomic.Bool

@@ -82,13 +82,16 @@ func (b *Binding) keepsJSON(s *topicSource, f codecs.Format) bool {
 }
 
 // formatID returns a string that identifies how a topic is decoded. The string omits the "format" and "schema" options
-// if f is tied to a schema registry subject (see Format.Pin), because the subject then determines the format.
+// if f is tied to a schema registry subject (see Format.Pin), because the subject then determines the format. It only
+// matters that there is a "format", which excludes records in JSON.
 func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	id := []string{codecs.FormatJSON}
 	if f != nil && f.String() != codecs.FormatJSON {
 		id = []string{f.String(), f.Pin()}
 		if formats.PinnedSubject(f.Pin()) == "" {
 			id = append(id, q.Name, q.Schema)
+		} else if q.Name != "" {
+			id = append(id, "no JSON")
 		}
 	}
 	if q.Details {
