@@ -40,8 +40,7 @@ func (o *owner) dequeue(n uint32) {
 }
 
 // OnChanges implements dataflow.ChangeHandler: each call emits at most one batch. The groups in the cache come first,
-// by end and key. A row that cannot be computed is skipped. If it still cannot be computed when its session ends, it
-// becomes a dead letter.
+// by end and key. A row that cannot be computed is reported at each of its changes.
 func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	if !a.Changes {
 		return true, nil

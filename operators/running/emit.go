@@ -97,9 +97,6 @@ func (a *Aggregate) emit(final bool, out dataflow.Emitter) (n int, err error) {
 	for limit := len(a.chunk.list); a.failure() == nil; {
 		n = a.fill(limit)
 		a.Out.Final = final
-		if !final && !a.table { // a row that fails is reported when its session ends
-			a.Dead = a.Dead[:0]
-		}
 		if len(a.Out.Selected) > 0 || len(a.Dead) > 0 {
 			sent, fewer, err := dataflow.TryEmit(out, &a.Out)
 			limit = fewer

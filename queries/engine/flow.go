@@ -38,6 +38,8 @@ type flow struct {
 
 	awaitsStore bool // the job waits for records that the object store does not deliver, instead of failing
 
+	strictness *Strictness // may be nil
+
 	built    *plan.Pipeline
 	graph    *dataflow.Graph // built.Graph
 	crew     *crew.Crew
@@ -119,18 +121,6 @@ func (f *flow) newOutputBuffer(of *dataflow.Graph) epochoutput.Buffer {
 		Plan: f.plan, Origins: f.built.Origins, Readers: f.sources.Readers, Clock: f.clock,
 		FullBytes: f.options.EpochBytes, Branches: f.branches,
 	}, of)
-}
-
-// stopOnError returns an error if the current operation of o has a dead letter and the query has "on_error": "stop".
-// The epoch is then not committed, so the query's output is a prefix of what it would have been.
-func (f *flow) stopOnError(o *epochoutput.Buffer) error {
-	if !f.plan.StopOnError {
-		return nil
-	}
-	if text, found := o.FirstDeadLetter(); found {
-		return fault.New(fault.Unprocessable, "row_failed", `stopped at %s; "on_error" is "stop"`, text)
-	}
-	return nil
 }
 
 // refreshValues makes later key-value lookups see all writes that have been acknowledged so far. A looked-up value is

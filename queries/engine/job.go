@@ -54,6 +54,8 @@ type Config struct {
 	// SkipDeleted makes the job skip source records that were deleted before it read them. Otherwise they cause an
 	// error.
 	SkipDeleted bool
+	// Strictness is nil if only "on_error": "stop" makes the job stop at a dead letter.
+	Strictness *Strictness
 	// Version returns the version of the cluster, whose nodes all have to be able to continue the job. If it is nil, all
 	// features may be used.
 	Version func() feature.Version

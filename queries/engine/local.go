@@ -45,6 +45,7 @@ func RunLocal(ctx context.Context, c LocalConfig) (checkpoint.RowCounts, error) 
 	first := &firstRecords{TopicReader: c.Topics, records: map[string][]log.Record{}}
 	last, err := RunScratch(ctx, Config{
 		Plan: &p, Values: c.Values, Clock: c.Clock, Options: c.Options, ReadOnce: true, NowMs: c.NowMs,
+		Strictness: &Strictness{},
 	}, first, c.Output)
 	if err != nil {
 		err = fmt.Errorf("run query %q: %w", p.Name, err)

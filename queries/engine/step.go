@@ -78,9 +78,7 @@ func (j *Job) flush(ctx context.Context) error {
 	if j.changes.due() {
 		began := j.clock.Now()
 		err := j.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
-			if !j.plan.Tables {
-				// Skip rows that fail in a later operator. They become dead letters when their window closes, if they
-				// still fail then.
+			if j.flow.skipsFailedChanges() {
 				sink = withoutDead{sink}
 			}
 			return j.flow.graph.Changes(sink)

@@ -39,6 +39,7 @@ func (j *Job) connectData(c *Config) {
 		plan: c.Plan, options: &j.options, topics: c.Topics, values: c.Values, clock: c.Clock, account: account,
 		awaitsStore: !c.Transient,
 	}
+	j.flow.strictness = c.Strictness
 	j.outage = outage{flow: &j.flow}
 	j.store = epochstore.New(epochstore.Config{
 		ID: c.ID, Query: c.Plan.Name, Shard: c.Shard, Topics: c.Topics, Docs: c.Docs, Clock: c.Clock,

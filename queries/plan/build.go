@@ -87,6 +87,7 @@ func (p *Pipeline) ReleasableBytes() int64 {
 type Origin struct {
 	Stage   string   // "" for the query itself, and for an implicit stage
 	Grouped []string // the column names of the stage's grouped rows
+	Interim bool     // its rows may follow from a part of a change, because they go to a later stage that reads tables
 }
 
 // Sessions is an operator whose groups end after a period without rows.
@@ -136,7 +137,7 @@ func (b *builder) addStage(s *stage) error {
 		return b.plan.Misfit(errors.New("the saved rows have other fields"))
 	}
 	b.begin(s)
-	origin := Origin{Grouped: s.groupedNames(), Stage: s.PartOf}
+	origin := Origin{Grouped: s.groupedNames(), Stage: s.PartOf, Interim: b.plan.Tables && s != b.plan.last()}
 	for _, step := range s.steps {
 		nodes := s.nodesOf(step)
 		b.Graph.Begin(nodes[0].ID)

@@ -33,6 +33,13 @@ func (n Names) CompileSQL(ctx context.Context, tables *sqltable.Catalog, bound *
 // reproduces the plan.
 func (p *Plan) SQLPins() *sqltable.Pins { return p.query.SQLPins() }
 
+// MayLeaveOut reports whether the spec says what happens to a valid row that the query cannot process. table is the SQL
+// table whose record it is, or "".
+func (p *Plan) MayLeaveOut(table string) bool {
+	skips := func(s Source) bool { return table != "" && s.TableName() == table && s.SQLTable.SkipsBadRecords() }
+	return p.query.OnError != nil || slices.ContainsFunc(p.Sources, skips)
+}
+
 // guidNotices returns sample.NoticeGUIDs for the tables of a statement that have a schema.
 func (n Names) guidNotices(ctx context.Context, p *Plan) (notices []string) {
 	for i := range p.Sources {

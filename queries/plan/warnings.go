@@ -140,15 +140,6 @@ func (n Names) NoticeValues(ctx context.Context, p *Plan) (warnings spec.Warning
 	return n.linter(p).CheckValueKinds(ctx)
 }
 
-// InfersFloats reports whether NoticeRounding can return warnings.
-func (p *Plan) InfersFloats() bool { return Names{}.linter(p).InfersFloats() }
-
-// NoticeRounding warns about columns that were inferred as floats and round some numbers. added is the largest number
-// of records that any partition has received since the last call. n needs Topics and Records.
-func (n Names) NoticeRounding(ctx context.Context, p *Plan, added int64) spec.Warnings {
-	return n.linter(p).CheckRounding(ctx, added)
-}
-
 // TableGaps finds the stream joins whose table has no valid rows at the event times of the stream. n needs Topics and
 // Records.
 func (n Names) TableGaps(ctx context.Context, p *Plan) []sample.TableGap {

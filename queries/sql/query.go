@@ -138,6 +138,19 @@ func Bind(s *Select, o Options) (*Query, error) {
 	return q, err
 }
 
+// Reads reports whether the plan reads a column with that name from any table.
+func (q *Query) Reads(column string) bool {
+	return slices.ContainsFunc(q.root.Nodes(), func(n *logical.Node) bool {
+		scan, _ := n.Op.(logical.Scan)
+		for _, c := range scan.Columns {
+			if c.Name == column {
+				return true
+			}
+		}
+		return false
+	})
+}
+
 // extensibleCatalog is a Catalog whose tables may have columns for Protobuf extensions. They give way if they make a
 // statement invalid, as by an ambiguous name or in a UNION of SELECT *.
 type extensibleCatalog interface {

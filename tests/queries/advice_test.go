@@ -123,7 +123,9 @@ func TestAdviceForTimesInText(t *testing.T) {
 			if message == "" {
 				m.create(text)
 				settle()
-				message = m.firstFailure()
+				if message = m.status("q").Error; message == "" { // otherwise a group has failed
+					message = m.firstFailure()
+				}
 				m.must(m.Changes.Delete)
 			}
 			members = strings.NewReplacer("<", remedyIn(t, message, `; (\w+\()x\) converts`)[0], ">", ")").Replace(members)

@@ -82,7 +82,7 @@ func TestReplaceLeavesOutNoFurtherRecord(t *testing.T) {
 		return `"source":` + timed(delay) + `,"window":` + window + `,"aggregate":{"n":"sum(x)"}`
 	}
 	groups := func(n string) string {
-		return windows(10, `{"tumbling":10}`) + `,"group_by":["a"],"select":{"n":"` + n + `"}`
+		return windows(10, `{"tumbling":10}`) + `,"group_by":["a"],"select":{"n":"` + n + `"},` + withErrors
 	}
 	join := func(delay, within int) string {
 		return fmt.Sprintf(`"join":{"left":%s,"right":%[1]s,"on":[["k","k"]],"window":{"within":%d}}`, timed(delay), within)
@@ -112,7 +112,8 @@ func TestReplaceLeavesOutNoFurtherRecord(t *testing.T) {
 		},
 	} {
 		inVirtualTime(t, name, func(t *testing.T) {
-			m := startManager(t, querytest.Bus(t, riskyRecords), "one")
+			b := querytest.Bus(t, riskyRecords)
+			m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Sinks = b.Sinks() })
 			defer m.stop()
 			m.create(named("q", c.old))
 			if c.reader != "" {

@@ -18,7 +18,6 @@ import (
 	"leat/queries/manage"
 	"leat/queries/manage/change"
 	"leat/queries/querytest"
-	"leat/queries/querytest/fetchtest"
 	"leat/queries/source/store"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
@@ -85,28 +84,6 @@ func (s *sourceScene) declare(d sqltable.Definition, replace bool) error {
 
 func (s *sourceScene) declareView(name, statement string) {
 	s.check(s.declare(sqltable.Definition{Name: name, Kind: sqltable.View, Select: statement}, true))
-}
-
-// TestSQLKeepsItsTables: a query picks up the types of new records only when it is rebuilt with a spec.
-func TestSQLKeepsItsTables(t *testing.T) {
-	withOrders(t, func(t *testing.T, s *sourceScene) {
-		s.declareView("big", "SELECT * FROM orders WHERE v > 1")
-		text := sqlSpec("q", "SELECT k, max(v) AS top, count(*) AS n FROM big GROUP BY k")
-		s.create(text)
-		s.create(sqlSpec("other", "SELECT count(k) AS n FROM orders"))
-		s.produce("orders", `{"k":"a","v":20.5}`, `{"k":"a","v":7}`)
-		s.wantTable("other", `{"n":5}`)
-		s.stop()
-		s.managed = startManager(t, s.bus, "two")
-		for range 2 {
-			s.wantTable("q", `{"k":"a","top":20,"n":3}`)
-			dead, err := fetchtest.DeadLetters(s.Logs, "q", 0, 10)
-			s.wantError(fmt.Errorf("%s %v", dead.Rows, err), "20.5 is not a value of type bigint")
-			s.must(s.restartAnyway)
-		}
-		s.check(s.send(s.Changes.Rebuild, text))
-		s.wantTable("q", `{"k":"a","top":20.5,"n":4}`)
-	})
 }
 
 func TestDeclaredTable(t *testing.T) {

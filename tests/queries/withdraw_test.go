@@ -9,6 +9,7 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/manage"
 	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -209,8 +210,8 @@ func TestWithdrawalWithAFailingKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":7}`})
-		m := startManager(t, b, "one")
-		m.create(runningSpec + `"ttl":10,"having":"n > 1","select":{"k":"upper(k)"}}`)
+		m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Sinks = b.Sinks() })
+		m.create(runningSpec + `"ttl":10,"having":"n > 1","select":{"k":"upper(k)"},` + withErrors + `}`)
 		querytest.Append(t, b, 0, `{"t":2,"k":7}`, `{"t":3,"k":"a"}`, `{"t":3,"k":"a"}`)
 		m.wantResults(`{"k":"A"}`)
 		if s := m.status("q"); s.State != stateRunning || s.Rows.Used != 4 {

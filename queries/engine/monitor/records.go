@@ -23,7 +23,6 @@ type recordWatch struct {
 
 	mu      iolock.Mutex  // held while records are read
 	records spec.Warnings // those of warnings that follow from the records
-	rounded spec.Warnings // those that stay, because the results have the rounded numbers
 	end     log.Offset    // sum of the ends of the partitions when records was set
 	settled bool          // the types of values need no further check, see plan.Names.NoticeValues
 }
@@ -31,7 +30,7 @@ type recordWatch struct {
 // WatchRecords makes the report warn of source records that do not fit the plan of the job.
 func (m *Monitor) WatchRecords(topics bus.TopicReader, p *plan.Plan) {
 	var w *recordWatch // stays nil if no record can lead to a warning
-	if p.ExpectsKinds() || p.SourceTables() != nil || p.MarkerWarning() != "" || p.InfersFloats() ||
+	if p.ExpectsKinds() || p.SourceTables() != nil || p.MarkerWarning() != "" ||
 		slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return s.Debezium }) {
 		w = &recordWatch{names: plan.Names{Topics: topics, Records: topics}, plan: p}
 		w.warnings.Store(new(spec.Warnings))
@@ -68,17 +67,12 @@ func (m *Monitor) CheckRecords(ctx context.Context) {
 		if !w.settled {
 			values, w.settled = w.names.NoticeValues(ctx, w.plan)
 		}
-		for _, text := range w.names.NoticeRounding(ctx, w.plan, int64(end-w.end)) {
-			if !slices.Contains(w.rounded, text) {
-				w.rounded = append(w.rounded, text)
-			}
-		}
 		warnings := w.names.NoticeChanges(ctx, w.plan)
 		if ctx.Err() == nil {
 			w.end, w.records = end, append(warnings, values...)
 		}
 	}
-	warnings := slices.Concat(w.records, w.rounded)
+	warnings := slices.Clone(w.records)
 	if text := w.plan.MarkerWarning(); text != "" {
 		warnings = append(warnings, text)
 	}

@@ -13,5 +13,6 @@
 //     (rebuilder.go). A statement waits for all of them (switching.go).
 //
 // A database changes its tables without asking. A job then stops before the cut that has the change, and
-// tablefollower.go adapts the query, rebuilds it, or reports what to edit.
+// tablefollower.go adapts the query, rebuilds it, or reports what to edit. Records may also contradict the columns
+// that were inferred for a topic; widen.go then replaces the query.
 package change

@@ -113,6 +113,9 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 	if pending, err := rb.upgrader.advance(ctx, q); pending || err != nil {
 		return false, err
 	}
+	if pending, err := rb.upgrader.widen(ctx, q); pending || err != nil {
+		return false, err
+	}
 	if changed, err := rb.followTables(ctx, q); changed || err != nil {
 		return false, err
 	}

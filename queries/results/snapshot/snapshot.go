@@ -146,7 +146,7 @@ type Run struct {
 	Alone bool
 	// Row gets each row of the result as JSON, which is valid during the call. An error ends the run.
 	Row func(row []byte) error
-	// DeadLetter, if not nil, gets each row that fails, and the run continues.
+	// DeadLetter, if not nil, gets each row that fails, and the run continues as far as engine.Strictness lets it.
 	DeadLetter func(letter []byte) error
 	// Counts, if not nil, receives the counters at the end of the run.
 	Counts *checkpoint.RowCounts
@@ -172,13 +172,15 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	bad := newBadRecords(topics, run.Tables)
 	out := bad.output(run.Row)
 	out.Steps = run.Steps
+	var strictness *engine.Strictness // bad is stricter
 	if run.DeadLetter != nil {
-		out.DeadLetters = run.DeadLetter
+		out.DeadLetters, strictness = run.DeadLetter, &engine.Strictness{}
 	}
 	account := workload.NewAccount(ctx)
 	defer account.Release()
 	last, err := engine.RunScratch(ctx, engine.Config{
 		Plan: run.Plan.Once(), Clock: c.Clock, Options: options, Meter: account.Set, Values: engine.BindValues(ctx, c.Values),
+		Strictness: strictness,
 	}, topics, out)
 	if run.Counts != nil {
 		*run.Counts = last.Rows

@@ -59,6 +59,14 @@ func (s Subject) Spell(options ...Option) string {
 	return strings.Join(texts, ", ")
 }
 
+// OnError returns the option by which the query accepts dead letters.
+func (s Subject) OnError() string {
+	if s.IsSQL {
+		return fmt.Sprintf("WITH (on_error.topic = '%s.errors')", s.Name)
+	}
+	return fmt.Sprintf(`"on_error": {"topic": "%s.errors"}`, s.Name)
+}
+
 // OptionName returns the name of an option for a sentence.
 func (s Subject) OptionName(name string) string {
 	if s.IsSQL {

@@ -44,6 +44,11 @@ func BindTo(tables sqltable.Resolver, unranked bool) Binder {
 		if s.Found() > before {
 			return nil
 		}
+		if bound.HasStar {
+			bound.Tables.MarkStarred(func(other sqltable.Resolver) (*sql.Query, error) {
+				return sql.Bind(parsed, sqltable.CatalogOf(s, other).Options())
+			})
+		}
 		return bound
 	}
 }

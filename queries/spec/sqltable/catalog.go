@@ -22,6 +22,8 @@ type Request struct {
 	Kind Kind
 	// Reader is the name of the query that reads the table, "" for a statement that runs once.
 	Reader string
+	// Once means that a statement reads the table once, and stores nothing about it.
+	Once bool
 	// Given has what the field "tables" of the spec says about the table; nil if it says nothing.
 	Given *Definition
 	// Draft is a query whose results are the rows of a Stage.
@@ -105,7 +107,7 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 	}
 	e := &entry{name: name, usage: c.usage}
 	e.given, _ = Match(name, slices.Collect(maps.Keys(c.given)))
-	r := Request{Name: name, Given: c.given[e.given], usage: c.usage}
+	r := Request{Name: name, Once: c.once, Given: c.given[e.given], usage: c.usage}
 	if c.spec != nil {
 		r.Reader = c.spec.Query().Name
 		if stage, ok := Match(name, c.spec.StageNames()); ok {
@@ -188,7 +190,7 @@ func (c *Catalog) Warnings() (texts []string) {
 // newer catalog. The estimates of their rows may differ.
 func (c *Catalog) HoldsIn(newer *Catalog) bool {
 	for name, e := range c.entries {
-		found, err := newer.resolver.Resolve(Request{Name: name})
+		found, err := newer.resolver.Resolve(Request{Name: name, Once: true})
 		if err != nil {
 			return false
 		}
@@ -368,6 +370,9 @@ func (d *Definition) table(once bool) *sql.Table {
 		raw := d.Kind == Source && (!d.Changes || c.Type.Array || c.Type.IsNumber() && !c.Type.IsInteger())
 		if raw || d.Kind == Stage || c == milliseconds || c.Type.Base == sqltype.JSONB {
 			column.Stored = d.CellType(c)
+		}
+		if d.Kind == Stage && c.Inferred && c.Type.Base != sqltype.JSONB {
+			column.Check = d.checkOfStage(c)
 		}
 		t.Columns = append(t.Columns, column)
 	}

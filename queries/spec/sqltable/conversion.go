@@ -71,7 +71,7 @@ func (c *conversion) value(v codecs.Value) (_ codecs.Value, err error) {
 	switch t := c.Type; {
 	case v.IsNull():
 		return v, sqlstate.Errorf(sqlstate.NotNullViolation, "null value violates not-null constraint")
-	case c.Inferred && !(t.IsNumber() && v.IsNumber()) && widened(t.Base, baseOf(v)) != t.Base:
+	case c.Inferred && !c.holds(v):
 		return v, mismatch(t, v)
 	case t.Array && v.Kind == codecs.Array:
 		return c.array(v)

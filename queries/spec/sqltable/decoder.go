@@ -10,7 +10,6 @@ import (
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/codecs/jsoncodec"
-	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 )
 
@@ -106,6 +105,9 @@ func (d *Definition) Signature(paths []codecs.Path) string {
 		parts = append(parts, fmt.Sprintf("%q %s %t %t %t %t %t %d", paths[c.cells], c.Type, c.Inferred, c.notNull,
 			c.keepsNumbers, d.keepsDigits(c.Column), c.isEventTime, c.unit))
 	}
+	if d.Starred {
+		parts = append(parts, fmt.Sprintf("only %q", d.ColumnNames()))
+	}
 	slices.Sort(parts)
 	return fmt.Sprintf("%q %q %s", d.Name, d.Option("time_zone"), strings.Join(parts, ", "))
 }
@@ -162,11 +164,14 @@ func (d *decoder) convert(c *conversion, cells *codecs.Column, undecoded []codec
 	quick := c.quickType()
 	for row, kind := range cells.Kinds {
 		if usual.Has(kind) && (half == 0 || cells.Nums[row]+half < 2*half) {
-			if kind < codecs.String && cells.Strs[row] != "" && c.Type.Base != sqltype.JSONB &&
-				cells.Value(row).Detail() == 0 {
-				cells.Strs[row] = "" // the notation of a number
+			if kind >= codecs.String || cells.Strs[row] == "" || c.Type.Base == sqltype.JSONB ||
+				cells.Value(row).Detail() != 0 {
+				continue
 			}
-			continue
+			if !c.Inferred || c.holds(cells.Value(row)) {
+				cells.Strs[row] = "" // the notation of a number
+				continue
+			}
 		}
 		if quick != notQuick && c.convertQuickly(quick, cells, row, row < len(dropped) && dropped[row]) {
 			continue
@@ -181,17 +186,7 @@ func (d *decoder) convert(c *conversion, cells *codecs.Column, undecoded []codec
 		if converted, err := c.value(v); err == nil {
 			cells.Set(row, c.Type.KeepDetail(converted, v))
 		} else if !d.table.Changes || !debezium.IsUnchanged(v) { // the table replaces that placeholder
-			d.bad = append(d.bad, codecs.RowError{Row: row, Reason: d.misfit(c.Column, err).Error()})
+			d.bad = append(d.bad, codecs.RowError{Row: row, Reason: d.table.cellError(c.Column, v, err).Error()})
 		}
 	}
-}
-
-// misfit adds the column to the error about a value.
-func (d *decoder) misfit(c *Column, cause error) error {
-	inner := cmp.Or(sqlstate.As(cause), sqlstate.Errorf(sqlstate.DataException, "%v", cause))
-	err := sqlstate.Errorf(inner.Code, "column %q of %q: %s", c.Name, d.table.Name, inner.Message)
-	if !c.Inferred {
-		return err
-	}
-	return err.WithHint(`The type was inferred from other records. Declare it with CREATE TABLE, or in "tables" of a spec.`)
 }

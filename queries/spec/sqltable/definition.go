@@ -89,6 +89,8 @@ type Definition struct {
 	// BesideRounded is set if the statement reads a table for which hasRoundedKey is true. The jsonb outside of keys is
 	// then rounded too, because it would otherwise differ from the same number in that key.
 	BesideRounded bool `json:"-"`
+	// Starred means that the table is Sampled, and that a continuous query would read any further column, as with *.
+	Starred bool `json:"-"`
 	// Clash is a warning that the name by which the table has been found belongs to both a query and a topic.
 	Clash string `json:"-"`
 	// Broken says why a View does not work, although a new one with its Select would.
@@ -109,7 +111,7 @@ type Column struct {
 	Generated string `json:"generated,omitempty"`
 	// Member is the name in the records, if that has capital letters which Name lacks.
 	Member string `json:"member,omitempty"`
-	// Inferred means that Type is only that of a sample. A value of another type is then refused instead of converted.
+	// Inferred means that Type is only that of a sample. A value of another type is then a Misfit, and is not converted.
 	Inferred bool `json:"inferred,omitempty"`
 	// Cells is the type that the column has in the plan of a Stage.
 	Cells codecs.StoredType `json:"cells,omitempty"`

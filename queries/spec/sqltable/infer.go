@@ -7,11 +7,9 @@ import (
 	"strings"
 
 	"leat/codecs"
-	"leat/codecs/debezium"
 	"leat/codecs/exact"
 	"leat/codecs/jsoncodec"
 	"leat/codecs/temporal"
-	"leat/operators"
 	"leat/queries/sql/sqltype"
 )
 
@@ -31,15 +29,14 @@ func (d *Definition) Infer(rows [][]byte) {
 	var visitor jsoncodec.Visitor
 	note := func(name string, v codecs.Value) error {
 		before, known := bases[name]
-		marks := d.Changes && (name == debezium.DeletedMember || d.Kind != Topic && name == operators.WithdrawnMember)
-		if !known && (len(bases) == MaxColumns || name == "" || marks) {
+		if !known && (len(bases) == MaxColumns || !d.takesColumn(name)) {
 			return nil
 		}
 		if both := widened(before, baseOf(v)); !known || both != before {
 			name = strings.Clone(name)
 			bases[name] = both
 		}
-		if !long[name] && HasMoreDigitsThanFloat(v) {
+		if !long[name] && hasMoreDigitsThanFloat(v) {
 			long[strings.Clone(name)] = true
 		}
 		if !known && d.Sampled {
@@ -61,18 +58,9 @@ func (d *Definition) Infer(rows [][]byte) {
 	}
 }
 
-// InferredFloat returns the column at a path of the records if double precision was inferred for it, otherwise nil.
-func (d *Definition) InferredFloat(path codecs.Path) *Column {
-	within, _ := debezium.Column(path)
-	if c := d.ColumnAt(within); c != nil && c.Inferred && c.Type.Is(sqltype.Float8) {
-		return c
-	}
-	return nil
-}
-
-// HasMoreDigitsThanFloat reports whether a value is a number with digits that a float64 may lose. A float that is
+// hasMoreDigitsThanFloat reports whether a value is a number with digits that a float64 may lose. A float that is
 // merely written with more digits than it needs, such as 0.10000000000000001, loses none.
-func HasMoreDigitsThanFloat(v codecs.Value) bool {
+func hasMoreDigitsThanFloat(v codecs.Value) bool {
 	const exactIntegers, exactDigits = 1 << 53, 15
 	switch v.Kind {
 	case codecs.Int:
@@ -81,6 +69,9 @@ func HasMoreDigitsThanFloat(v codecs.Value) bool {
 		return len(exact.SignificantDigits(codecs.AppendJSON(nil, v))) > exactDigits
 	case codecs.Float:
 	default:
+		return false
+	}
+	if len(v.Str) <= exactDigits {
 		return false
 	}
 	written := exact.SignificantDigits([]byte(v.Str))

@@ -62,6 +62,9 @@ func (d *Definition) wholePaths(paths []codecs.Path) []codecs.Path {
 func (d *Definition) Decoding(
 	plain func([]codecs.Path) codecs.Decoder, paths []codecs.Path, zone *time.Location,
 ) codecs.Decoder {
+	if records := plain; d.Starred {
+		plain = func(read []codecs.Path) codecs.Decoder { return d.newStarDecoder(records, read) }
+	}
 	all := d.wholePaths(paths)
 	generatedAt := func(path codecs.Path) *Column {
 		if c := d.ColumnAt(path); c != nil && c.Generated != "" {
@@ -204,7 +207,8 @@ func (w *wholeDecoder) compute(c *computedColumn, values [][]byte, undecoded []c
 				"its record", most)
 		}
 		if err != nil {
-			e := codecs.RowError{Row: row, Reason: w.checker.misfit(c.Column, sqlstate.OfRow(err.Error())).Error()}
+			err = w.checker.table.cellError(c.Column, v, sqlstate.OfRow(err.Error()))
+			e := codecs.RowError{Row: row, Reason: err.Error()}
 			failed, w.bad = append(failed, e), append(w.bad, e)
 			continue
 		}

@@ -57,6 +57,8 @@ type TableColumn struct {
 	NotNull bool
 	Path    codecs.Path  // in a record; the zero Path stands for the member Name
 	Stored  *codecs.Type // of the cells that the decoder gives, see scalar.Decode; nil if they are values of Type
+	// Check returns the error for a cell that the conversion from Stored must not take. It may be nil.
+	Check func(codecs.Value) error
 	// Unit is set for an integer that counts the time since 1970 in another unit than milliseconds.
 	Unit codecs.TimeUnit
 	// User is set for an enum or a citext. Type lacks it; only the columns of a Scan have it in their types.
@@ -83,5 +85,5 @@ func (c *TableColumn) Value(cells scalar.ColumnID) *scalar.Expr {
 	if c.Stored == nil {
 		return e
 	}
-	return scalar.Decode(e, c.Stored)
+	return scalar.DecodeChecked(e, c.Stored, c.Check)
 }

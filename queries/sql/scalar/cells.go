@@ -16,7 +16,10 @@ import (
 
 // Decode converts the cells of e, which have the type stored, to values of the type of e. It returns e itself if they
 // are such values already. stored is nil for the elements of an array.
-func Decode(e *Expr, stored *codecs.Type) *Expr {
+func Decode(e *Expr, stored *codecs.Type) *Expr { return DecodeChecked(e, stored, nil) }
+
+// DecodeChecked is like Decode, but a cell that needs a conversion has to pass check first. check may be nil.
+func DecodeChecked(e *Expr, stored *codecs.Type, check func(codecs.Value) error) *Expr {
 	t := e.Type
 	declared := stored == nil || declares(stored, t.As(nil))
 	if stored != nil && declared && stored.Possible().Values() == t.Codec().Kinds.Values() &&
@@ -24,7 +27,16 @@ func Decode(e *Expr, stored *codecs.Type) *Expr {
 		return e
 	}
 	f := function{name: "decoded", hidden: true, safe: declared, notation: declared, keeps: keptCells(t)}
-	f.eval = decoding(decoderOf(t), f.keeps, t)
+	decode := decoderOf(t)
+	if unchecked := decode; check != nil {
+		decode = func(cell codecs.Value) (codecs.Value, error) {
+			if err := check(cell); err != nil {
+				return cell, err
+			}
+			return unchecked(cell)
+		}
+	}
+	f.eval = decoding(decode, f.keeps, t)
 	return newCall(f, t, e)
 }
 

@@ -2,6 +2,7 @@ package sqlcatalog
 
 import (
 	"cmp"
+	"context"
 
 	"leat/internal/fault"
 	"leat/internal/howto"
@@ -34,35 +35,38 @@ func (l *lookup) topic(t bus.Topic, r sqltable.Request) (*sqltable.Definition, e
 	d.Mirrored = t.Mirrored
 	var unread error
 	err = l.names.DescribeTopic(l.ctx, d, r, func() (rows [][]byte) {
-		rows, unread = l.newest(t.Name)
+		// A statement that runs once keeps nothing of its guess, and fails if it needs a record that cannot be read.
+		if rows, unread = l.newest(t.Name); len(rows) > 0 && r.Once {
+			unread = nil
+		}
 		return rows
 	})
 	return d, cmp.Or(err, unread)
 }
 
-// newest returns the sample of a topic. It fails if an outage of the object store would make the topic look empty.
+// newest returns the sample of a topic. With an error, it has only the records that could be read.
 func (l *lookup) newest(topic string) ([][]byte, error) {
 	records := &sampledRecords{topics: l.config.Topics}
-	if rows := sample.NewReader(l.ctx, l.config.Topics, records).Newest(topic, sqltable.SampleRows); len(rows) > 0 {
-		return rows, nil
-	}
-	return nil, records.unread
+	rows := sample.NewReader(l.ctx, l.config.Topics, records).Newest(topic, sqltable.SampleRows)
+	return rows, cmp.Or(records.unread, context.Cause(l.ctx))
 }
 
 // sampledRecords reads the sample of a topic. Where the object store does not deliver records, it continues with those
 // on the disk.
 type sampledRecords struct {
 	topics bus.TopicReader
-	unread error // the last error of the store
+	unread error // the last error of a read
 }
 
 // Read implements output.Reader.
 func (s *sampledRecords) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 	frames, err := s.topics.Read(topic, p, from, maxBytes, buf)
+	if err != nil && fault.KindOf(err) != fault.OutOfRange { // deleted records are no part of the sample
+		s.unread = err
+	}
 	if !tiered.IsUnreadable(err) {
 		return frames, err
 	}
-	s.unread = err
 	at, err := s.topics.Partition(topic, p)
 	if err != nil {
 		return frames, err

@@ -66,6 +66,7 @@ type rejectedRow struct {
 	offset           log.Offset // offset of the input record; 0 for a grouped or joined row
 	late             bool
 	operator, reason string // the operator that failed and its error message; empty for a late row
+	grouped          bool   // see DeadLetter
 	from, to         int    // the encoded row is Buffer.encoded[from:to]
 }
 
@@ -135,19 +136,32 @@ func (o *Buffer) HasResults() bool { return o.pending.Out > 0 }
 // HasRejects reports whether there has been a late row or a dead letter since Begin.
 func (o *Buffer) HasRejects() bool { return len(o.rejects) > 0 }
 
-// FirstDeadLetter describes the first dead letter since Begin: its input position, the operator that failed, and the
-// reason.
-func (o *Buffer) FirstDeadLetter() (text string, found bool) {
+// DeadLetter is a row that an operator has rejected.
+type DeadLetter struct {
+	Reason string
+	// Grouped means that the row is that of a group, and is not just one of the states that tables pass through.
+	Grouped bool
+
+	buffer *Buffer
+	row    *rejectedRow
+}
+
+// String returns the input position of the row, the operator that failed, and the reason.
+func (d DeadLetter) String() string {
+	place := "a grouped row"
+	if r := d.row; r.source >= 0 {
+		place = fmt.Sprintf("%s, offset %d", d.buffer.encoder.readers[r.source], r.offset)
+	}
+	return fmt.Sprintf("%s: %s: %s", place, d.row.operator, output.Truncate(d.Reason, output.MaxReasonBytes))
+}
+
+// DeadLetters yields the dead letters since Begin. They are valid until the buffer changes.
+func (o *Buffer) DeadLetters(yield func(DeadLetter) bool) {
 	for i := range o.rejects {
-		if r := &o.rejects[i]; !r.late {
-			place := "a grouped row"
-			if r.source >= 0 {
-				place = fmt.Sprintf("%s, offset %d", o.encoder.readers[r.source], r.offset)
-			}
-			return fmt.Sprintf("%s: %s: %s", place, r.operator, output.Truncate(r.reason, output.MaxReasonBytes)), true
+		if r := &o.rejects[i]; !r.late && !yield(DeadLetter{r.reason, r.grouped, o, r}) {
+			return
 		}
 	}
-	return "", false
 }
 
 // ResultBlock returns the results in the buffer. The caller must not change them.
@@ -382,6 +396,8 @@ func (o *Buffer) Dead(b *dataflow.Batch, row int, operator, reason string) {
 		o.pending.DeadLettered++
 		o.rejectBytes += len(b.Value(row)) * 4 / 3
 	}
-	o.reject(b, rejectedRow{row: row, operator: operator, reason: reason},
-		o.encoder.dead(b, row, o.origins[o.timer.step], operator, reason))
+	in := o.origins[o.timer.step]
+	grouped := b.Source < 0 && b.Names == nil && in.Grouped != nil && !in.Interim
+	o.reject(b, rejectedRow{row: row, operator: operator, reason: reason, grouped: grouped},
+		o.encoder.dead(b, row, in, operator, reason))
 }

@@ -36,6 +36,7 @@ type Run struct {
 	markRead              func()
 	monitor               *monitor.Monitor
 	handover              *handover
+	misfits               misfits
 	ticket                *turns.Ticket
 	// earlier holds the query's previous versions whose results the sinks have not yet drained. Only the supervisor's
 	// goroutine accesses this field.

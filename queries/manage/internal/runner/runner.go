@@ -245,7 +245,7 @@ func (u *Runner) supervise(r *Run) {
 		},
 		Failed: func(err error, backoff time.Duration) time.Duration {
 			// Retry without backoff: the job has already waited a grace period for the table change to be reverted.
-			if errors.Is(err, engine.ErrTablesChanged) {
+			if errors.Is(err, engine.ErrTablesChanged) || errors.Is(err, errRunAgain) {
 				return 0
 			}
 			if shouldReport(err, backoff) {
@@ -327,7 +327,7 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 			return err
 		}
 	}
-	return engine.NewJob(config).Run(r.Context())
+	return u.runStrictly(r, config)
 }
 
 // rebuiltBy returns engine.Config.Rebuilds for a job of r that starts from saved.

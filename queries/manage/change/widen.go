@@ -1,0 +1,141 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/internal/howto"
+	"leat/log/bus"
+	"leat/queries/engine/monitor"
+	"leat/queries/manage/internal/runner"
+	"leat/queries/plan"
+	"leat/queries/sink"
+	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
+	"leat/queries/sql/sqltype"
+	"leat/queries/stored/authz"
+	"leat/queries/stored/catalogue"
+)
+
+// A job waits at a record that contradicts the columns which were inferred for its SQL, see sqltable.Misfit. The
+// rebuilder then replaces the query by one with the same spec and wider columns. If the job belongs to a new version,
+// that begins again. If the replacement is not possible or would lose rows, the job is told why, and fails.
+
+// widen takes that step for q. It reports whether q has been changed or has to wait.
+func (s *Service) widen(ctx context.Context, q *catalogue.Query) (pending bool, err error) {
+	v := newest(q)
+	if old := s.runner.Find(q.ID).AwaitedMisfit(); old != nil && v != q && s.statuses.HasFailed(v) {
+		old.Refuse(fmt.Errorf("its replacement has failed, and %s says why", howto.ShowQuery.For(q.Name)))
+	}
+	m := s.runner.Find(v.ID).AwaitedMisfit()
+	if m == nil || v == q && s.isSwitching(q) {
+		return m != nil, nil
+	}
+	ctx, obstacle := authz.Unrestricted(ctx), ""
+	err = s.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
+		if now, err := s.catalogue.Find(q.Name); err != nil || now.Revision != q.Revision {
+			return true, nil // the rebuilder notices the change, and examines the query again
+		}
+		next := successor(v, ids.Next())
+		if obstacle, err = s.planWidening(ctx, q, next, m.Misfit); obstacle != "" || err != nil {
+			return true, err
+		}
+		e := s.withoutRebuild(t, q)
+		e.Rebuild = next
+		return false, catalogue.Put(t, e)
+	})
+	if code := fault.CodeOf(err); isRefusal(err) || fault.KindOf(err) == fault.Conflict && code != "not_replaceable" {
+		obstacle, err = errorMessage(err), nil
+	}
+	if obstacle != "" {
+		m.Refuse(widenRefusal(v, m, obstacle))
+	}
+	return true, err
+}
+
+// planWidening completes next, which follows the newest version of q. obstacle says why it must not be stored.
+func (s *Service) planWidening(
+	ctx context.Context, q *catalogue.Query, next *catalogue.Version, m sqltable.Misfit,
+) (obstacle string, err error) {
+	v := newest(q)
+	tables := v.SQL.Holding(m, s.compiler.currentNames(ctx).SQLTables)
+	if tables == nil {
+		return "no wider type has room for the value", nil
+	}
+	if next.Handover = v.Handover; v == q {
+		next.Handover = &catalogue.Handover{}
+	}
+	p, compileErr, err := s.compiler.recompile(ctx, v, tables, next)
+	switch {
+	case err != nil:
+		return "", err
+	case compileErr != nil:
+		return invalidStatement + errorMessage(compileErr), nil
+	case v == q || next.Handover != nil && next.Handover.Seeds != nil:
+		obstacle, err = s.planWiderHandover(ctx, q, next, p)
+	}
+	if obstacle != "" || err != nil {
+		return obstacle, err
+	}
+	if err := checkMeaning(v, p); err != nil {
+		return errorMessage(err), nil
+	}
+	if err := s.readerGuard.checkReadersFit(ctx, q.WithVersion(*next, catalogue.Building)); err != nil {
+		return "", err
+	}
+	next.Formats, err = p.Pins(ctx)
+	return "", err
+}
+
+// planWiderHandover gives next, whose plan is p, its handover from q.
+func (s *Service) planWiderHandover(
+	ctx context.Context, q *catalogue.Query, next *catalogue.Version, p *plan.Plan,
+) (obstacle string, _ error) {
+	if r := q.Refusal; r != nil && r.Inputs == "" && spec.Differences(r.Spec, q.Spec) == nil {
+		return strings.Join(r.Losses, "; "), nil // records were deleted meanwhile; planReplacement knows other refusals
+	}
+	old, err := s.catalogue.Compile(ctx, q)
+	if err != nil {
+		return "", err
+	}
+	if slices.ContainsFunc(q.Sinks, func(s sink.Sink) bool { return s.Parquet }) && !keepsTypes(old, p) {
+		return `the files of its sink have the former type, so the sink needs another "path"`, nil
+	}
+	allowsLoss := next.Handover.AllowLoss
+	f, err := s.planReplacement(ctx, q, next, p)
+	if err != nil {
+		return "", err
+	}
+	if next.Handover.AllowLoss = allowsLoss; allowsLoss {
+		return "", nil
+	}
+	return strings.Join(f.losses.Texts(), "; "), f.losses.Err()
+}
+
+// keepsTypes reports whether each output column of old has the same type in next.
+func keepsTypes(old, next *plan.Plan) bool {
+	for _, f := range old.Row.Fields {
+		if t, err := next.Row.At(codecs.MemberPath(f.Name)); err != nil || sqltype.Declared(t) != sqltype.Declared(f.Type) {
+			return false
+		}
+	}
+	return true
+}
+
+const invalidStatement = "its statement would be invalid: "
+
+// widenRefusal returns the end of the error with which version v fails.
+func widenRefusal(v *catalogue.Query, m *runner.AwaitedMisfit, obstacle string) error {
+	remedy := `declare the columns with CREATE TABLE, or in "tables" of a spec`
+	// Otherwise the changed query would be refused, because it infers the wider type from the newest records.
+	if subject := monitor.SubjectOf(v); !strings.HasPrefix(obstacle, invalidStatement) {
+		remedy = "add " + subject.OnError() + " with " + subject.Edit()
+	}
+	return fmt.Errorf("the columns were inferred from other records, and the query cannot be replaced by one that reads "+
+		"%q as %s, because %s; to leave out such records, %s",
+		m.Column, sqltype.Of(m.Type), strings.TrimSuffix(obstacle, "."), remedy)
+}
