@@ -59,6 +59,7 @@ func writesDifference(t bus.Txn) bool {
 }
 
 func (n *bubbleNode) change(name string, call changeCall, spec []byte) (method string, err error) {
+	spec = withOnError(spec)
 	s := &sabotage{killAt: pick(n.s, -1, -1, 0, n.s.IntN(8), n.s.IntN(30)), differenceKills: n.s.IntN(4)}
 	if call.meanwhile != nil {
 		s.killAt = n.s.IntN(12)

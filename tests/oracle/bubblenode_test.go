@@ -156,8 +156,11 @@ func (n *bubbleNode) expire(topic string, partition, before int) error {
 	return n.bus.Trim(topic, int32(partition), log.Offset(before))
 }
 
+// withOnError returns a spec whose groups may fail, as they do in the model.
+func withOnError(spec []byte) []byte { return append([]byte(`{"on_error":{"topic":"errors"},`), spec[1:]...) }
+
 func (n *bubbleNode) create(spec []byte) error {
-	_, _, _, err := n.manager.Changes.Create(n.t.Context(), spec)
+	_, _, _, err := n.manager.Changes.Create(n.t.Context(), withOnError(spec))
 	return refusalOf(fault.CodeOf(err), err)
 }
 

@@ -153,7 +153,7 @@ func (n *processNode) expire(topic string, partition, before int) error {
 func (n *processNode) create(spec []byte) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
-	_, err := n.Queries().Create(n.ctx, spec)
+	_, err := n.Queries().Create(n.ctx, withOnError(spec))
 	return refusalIn(err)
 }
 
@@ -166,6 +166,7 @@ func refusalIn(err error) error {
 
 // change sends the call until its replacement has ended, because that is how a late refusal gets its code.
 func (n *processNode) change(name string, call changeCall, spec []byte) (method string, err error) {
+	spec = withOnError(spec)
 	done, err := n.send(name, call, spec)
 	method = done.Method
 	for start := time.Now(); err == nil && done.Rebuilding != nil && *done.Rebuilding; {

@@ -62,8 +62,12 @@ func (n *node) deadLetters(view string) string {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	if len(letters.Rows) == 0 {
-		return ""
+	if len(letters.Rows) == 0 { // a group that fails stops the query instead
+		status, err := n.manager.Status.Get(n.t.Context(), view)
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		return status.Error
 	}
 	return string(letters.Rows[0])
 }
