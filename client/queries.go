@@ -253,6 +253,8 @@ type RowCounts struct {
 	Out      int64 `json:"out"`
 	// FailedPanes counts the dead letters that are rows of groups or joins, which are not in Dead.
 	FailedPanes int64 `json:"failed_panes"`
+	// LateWindows counts the hopping windows that rows in Used have missed.
+	LateWindows int64 `json:"late_windows"`
 }
 
 // Lag returns the number of records that the query has not read yet.

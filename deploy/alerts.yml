@@ -213,6 +213,18 @@ groups:
           summary: The state of query {{ $labels.query }} is near a limit at which the query fails.
           description: '"leat query show {{ $labels.query }}" names the limit. See docs/queries/state.md, "Limits".'
 
+      - alert: LeatQueryLeavesOutRows
+        # The second half covers a query that is less than an hour old.
+        expr: >-
+          max by (cluster, query, rows) (leat_query_rows_total{rows=~"late|late_windows|dead_lettered|failed_panes"})
+          > max by (cluster, query, rows) (leat_query_rows_total offset 1h)
+          or max by (cluster, query, rows) (leat_query_rows_total{rows=~"late|late_windows|dead_lettered|failed_panes"}) > 0
+          unless max by (cluster, query, rows) (leat_query_rows_total offset 1h)
+        labels: {severity: warning}
+        annotations:
+          summary: Query {{ $labels.query }} has left out rows in the last hour ({{ $labels.rows }}).
+          description: '"leat query late {{ $labels.query }}" and "leat query dead-letters {{ $labels.query }}" show them.'
+
       - alert: LeatSinkSkipsRows
         # The second half covers a query that is less than an hour old.
         expr: >-

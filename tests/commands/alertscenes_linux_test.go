@@ -30,7 +30,7 @@ import (
 var alertScenes = []alertScene{
 	{"queries", playQueries, []string{
 		"LeatQueryFailed", "LeatQueryStateNearLimit", "LeatQueryRowsAreOverdue", "LeatSinkSkipsRows", "LeatSinkWaits",
-		"LeatGroupFallsBehind", "LeatTransactionStaysOpen", "LeatManyAbortedRanges",
+		"LeatGroupFallsBehind", "LeatTransactionStaysOpen", "LeatManyAbortedRanges", "LeatQueryLeavesOutRows",
 	}},
 	{"a lone node", playLoneNode, []string{
 		"LeatBackupIsOld", "LeatRecordsAreDamaged", "LeatNodeIsDown", "LeatClusterIsGone",
@@ -84,7 +84,7 @@ func playQueries(s *alertStage) {
 	broker := strconv.Itoa(testenv.Ports(s, 1))
 	n := start(s, s.TempDir(), "--kafka-port", broker, "--webhook-allow", strings.TrimPrefix(hook.URL, "http://"))
 	c, ctx := nodetest.Dial(s, n.URL), s.Context()
-	for _, topic := range []string{"events", "large", "growing", "due", "held"} {
+	for _, topic := range []string{"events", "large", "growing", "due", "held", "timed"} {
 		s.produce(c, topic, `{"id":"first","at":0}`)
 	}
 	const counts = `"group_by":["id"],"aggregate":{"n":"count()"},"emit":"changes","max_disk_bytes":"1MiB"}`
@@ -92,6 +92,8 @@ func playQueries(s *alertStage) {
 		`{"name":"hook","source":{"topic":"events"},"sink":{"webhook":"` + hook.URL + `"}}`,
 		`{"name":"keys","source":{"topic":"events"},"sink":{"kv":"keys","key":"id"}}`,
 		`{"name":"timer","source":{"topic":"due"},"filter":"at < now() - duration('3s')"}`,
+		`{"name":"seconds","source":{"topic":"timed","event_time":"at","max_out_of_orderness":"0s"},` +
+			`"window":{"tumbling":"1s"},"aggregate":{"n":"count()"}}`,
 		`{"name":"large","source":{"topic":"large"},` + counts,
 		`{"name":"growing","source":{"topic":"growing"},` + counts,
 	} {
@@ -126,7 +128,12 @@ func playQueries(s *alertStage) {
 	// The open transaction holds now() back before the row is due.
 	s.produce(c, "due", fmt.Sprintf(`{"at":%d}`, time.Now().Add(5*time.Second).UnixMilli()))
 	begin("due")
-	s.fires(func() { s.produce(c, "events", `{"id":null}`, `{"id":null}`) },
+	leaveOutRows := func() {
+		s.produce(c, "events", `{"id":null}`, `{"id":null}`)
+		s.produce(c, "timed", `{"at":5000}`, `{"at":0}`, `{"at":"never"}`)
+	}
+	s.fires(leaveOutRows,
+		`LeatQueryLeavesOutRows{query="seconds",rows="late"}`, `LeatQueryLeavesOutRows{query="seconds",rows="dead_lettered"}`,
 		`LeatQueryFailed{query="large"}`, `LeatQueryStateNearLimit{query="growing"}`, `LeatQueryRowsAreOverdue{query="timer"}`,
 		`LeatSinkSkipsRows{query="keys"}`, `LeatSinkWaits{query="hook"}`, `LeatGroupFallsBehind{group="billing"}`,
 		`LeatTransactionStaysOpen{topic="due"}`, "LeatManyAbortedRanges")

@@ -13,8 +13,8 @@ import (
 // maxQueryFindings limits the lines about queries, because one cause, such as a full disk, may stop all of them.
 const maxQueryFindings = 10
 
-// checkQueries warns of queries that have failed, stand still, are stale or are close to a limit, of views that
-// keep growing, and of sinks that wait or have skipped rows.
+// checkQueries warns of queries that have failed, stand still, are stale, are close to a limit or have left out rows,
+// of views that keep growing, and of sinks that wait or have skipped rows.
 func (d *Doctor) checkQueries(ctx context.Context) (found []Finding) {
 	list, err := d.Client.Queries().List(ctx)
 	if err != nil || len(list.Queries) == 0 {
@@ -113,6 +113,16 @@ func troublesOf(q *client.Query, subject, retry string) (found []Finding) {
 		if !repeats && (!q.Restoring || w.Reason != "start") {
 			warn(w.Message, w.Advice)
 		}
+	}
+	if n := q.Rows.Late; n > 0 {
+		warn(fmt.Sprintf("it has left out late rows (%s since it began)", usertext.Thousands(n)),
+			fmt.Sprintf(`"leat query late %s" shows them, and a longer delay would wait for them`, q.Name))
+	} else if q.Rows.LateWindows > 0 {
+		warn("it has left out late rows from some of their windows", "a longer delay would wait for them")
+	}
+	if n := q.Rows.Dead + q.Rows.FailedPanes; n > 0 {
+		warn(fmt.Sprintf("it has dead letters (%s since it began)", usertext.Thousands(n)),
+			fmt.Sprintf(`"leat query dead-letters %s" shows them with their errors`, q.Name))
 	}
 	for i := range q.Sinks {
 		if s := &q.Sinks[i]; s.Skipped > 0 {
