@@ -177,6 +177,9 @@ type Query struct {
 	Text string `json:"text"`
 	// ResultsFrom is the offset of the first row since the last rebuild.
 	ResultsFrom int64 `json:"results_from"`
+	// DropsLateRows means that late rows are left out although the spec states no delay, as was the default when the
+	// query was created.
+	DropsLateRows bool `json:"drops_late_rows"`
 	// CountsSince has the fields whose aggregates were added by an edit, with the time of that edit in milliseconds.
 	CountsSince map[string]int64 `json:"counts_since_ms"`
 	// Rebuild is the status of the new spec during a rebuild, else nil.

@@ -1,6 +1,7 @@
 package operators
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -15,8 +16,8 @@ const AppendTime = -1
 // EventTime sets the event time of each row, and the watermark that decides whether the row is late.
 // The watermark W(p,o) of the row at offset o of partition p is the highest event time of p before o
 // minus the delay, or the idle marker that was set for p before o, if that is higher. A row without a
-// valid event time is a dead letter and does not move the watermark. Neither does one that is too far ahead of its
-// append time, see tooFarAhead. With MaxDelay, W(p,o) is the row's own append time minus the delay. An append
+// valid event time is a dead letter and does not move the watermark. One that is ahead of its append time moves it
+// less or not at all, see limitAhead. With MaxDelay, W(p,o) is the row's own append time minus the delay. An append
 // time in a gap counts as the beginning of that gap, see SetGaps.
 type EventTime struct {
 	c       EventTimeConfig
@@ -36,7 +37,7 @@ type EventTimeConfig struct {
 	Column     int
 	Instants   codecs.Instants // how the values of the column are read
 	DelayMs    int64           // max_out_of_orderness or max_delay, plus allowed_lateness
-	MaxAheadMs int64           // how far past its append time a row may be and still move the watermark; 0 = no limit
+	MaxAheadMs int64           // how far past its append time a row may be and still move the watermark; see limitAhead
 	Partitions int             // of all sources
 	Stamps     Stamps          // of the rows of another query; nil for the records of a topic
 	// MaxDelay makes append times move the watermark in place of event times. Highest then returns an append time.
@@ -85,16 +86,32 @@ func (e *EventTime) AheadSince(source int) dataflow.Time { return e.ahead[source
 // SetAheadSince restores what AheadSince returned at the last checkpoint.
 func (e *EventTime) SetAheadSince(source int, t dataflow.Time) { e.ahead[source] = t }
 
-// tooFarAhead returns the time that counts for the watermark in place of an event time that is more than MaxAheadMs
-// after the append time. The clock of the producer is wrong, so the row does not move the watermark. But a partition
-// that has only such rows must not hold back the watermark forever. Once that has lasted for MaxAheadMs, the result is
-// the append time minus MaxAheadMs.
-func (e *EventTime) tooFarAhead(source int, appended dataflow.Time) dataflow.Time {
-	if e.ahead[source] == dataflow.MinTime {
+// Without MaxAheadMs, a row counts as ahead if its event time is more than skewMs after its append time. From
+// wrongClockMs on, it says nothing about the times of other rows.
+const skewMs, wrongClockMs = 1000, 3_600_000
+
+// limitAhead returns the time up to which a row with the event time t moves the watermark, or MinTime.
+//
+// By default that is at most the append time. The records of a file have the append time 0, and no limit.
+//
+// A row that is more than MaxAheadMs ahead does not move the watermark. But a partition that has only such rows must
+// not hold it back forever. Once that has lasted for MaxAheadMs, the result is the append time minus MaxAheadMs.
+func (e *EventTime) limitAhead(source int, t, appended dataflow.Time) dataflow.Time {
+	limit := e.c.MaxAheadMs
+	if limit == 0 && appended == 0 || t <= appended.Plus(cmp.Or(limit, skewMs)) {
+		e.ahead[source] = dataflow.MinTime
+	} else if e.ahead[source] == dataflow.MinTime {
 		e.ahead[source] = appended
 	}
-	if t := appended.Minus(e.c.MaxAheadMs); t >= e.ahead[source] {
+	switch {
+	case limit == 0 && appended != 0:
+		if t < appended.Plus(wrongClockMs) {
+			return min(t, appended)
+		}
+	case e.ahead[source] == dataflow.MinTime:
 		return t
+	case appended.Minus(limit) >= e.ahead[source]:
+		return appended.Minus(limit)
 	}
 	return dataflow.MinTime
 }
@@ -192,7 +209,7 @@ func (e *EventTime) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 func (e *EventTime) readTimes(b *dataflow.Batch, out dataflow.Emitter) {
 	highest := e.highest[b.Source]
 	plain, highest := e.processPlain(b, highest)
-	if plain > 0 && e.c.MaxAheadMs > 0 {
+	if plain > 0 {
 		e.ahead[b.Source] = dataflow.MinTime
 	}
 	w := e.watermark(b.Source, highest)
@@ -210,15 +227,7 @@ func (e *EventTime) readTimes(b *dataflow.Batch, out dataflow.Emitter) {
 				out.Dead(b, int(row), reason)
 				continue
 			}
-			moves = read
-			switch {
-			case e.c.MaxAheadMs == 0:
-			case read <= t.Plus(e.c.MaxAheadMs):
-				e.ahead[b.Source] = dataflow.MinTime
-			default:
-				moves = e.tooFarAhead(b.Source, t)
-			}
-			b.Times[row] = read
+			moves, b.Times[row] = e.limitAhead(b.Source, read, t), read
 		}
 		if e.c.MaxDelay {
 			moves = dataflow.Time(e.gaps[b.Source].Excuse(int64(t)))
@@ -244,14 +253,20 @@ func (e *EventTime) processPlain(b *dataflow.Batch, highest dataflow.Time) (rows
 	}
 	column := &b.Columns.Cols[e.c.Column]
 	kinds, numbers, times, marks := column.Kinds, column.Nums, b.Times, b.Watermarks
-	w, ahead, delay := e.watermark(b.Source, highest), e.c.MaxAheadMs, e.c.DelayMs
+	w, delay := e.watermark(b.Source, highest), dataflow.Time(e.c.DelayMs)
+	// A row may be up to ahead past its append time, and moves the watermark up to slack past it; see limitAhead.
+	ahead, slack := dataflow.Time(cmp.Or(e.c.MaxAheadMs, skewMs)), dataflow.Time(e.c.MaxAheadMs)
+	if n := len(b.Selected); slack == 0 && n > 0 && times[b.Selected[n-1]] == 0 { // append times never decrease
+		ahead, slack = lastPlausible, lastPlausible
+	}
 	for i, row := range b.Selected {
-		t := dataflow.Time(numbers[row])
-		if kinds[row] != codecs.Int || t < firstPlausible || t >= lastPlausible || ahead > 0 && int64(t-times[row]) > ahead {
+		t, appended := dataflow.Time(numbers[row]), times[row]
+		if kinds[row] != codecs.Int || t < firstPlausible || t >= lastPlausible || t-appended > ahead {
 			return i, highest
 		}
 		times[row], marks[row] = t, w
-		highest, w = max(highest, t), max(w, t-dataflow.Time(delay))
+		t = min(t, appended+slack)
+		highest, w = max(highest, t), max(w, t-delay)
 	}
 	return len(b.Selected), highest
 }

@@ -42,6 +42,7 @@ func TestWatermarkIsThatBeforeTheRow(t *testing.T) {
 	b := operatortest.Column(i(10), i(30), codecs.NullValue(), i(20), i(40))
 	e := NewEventTime(EventTimeConfig{DelayMs: 5, Partitions: 2})
 	b.Source = 1
+	clear(b.Times) // no append times
 	var c operatortest.Collector
 	if err := e.Process(0, b, &c); err != nil {
 		t.Fatal(err)

@@ -23,7 +23,7 @@ await call('POST', '/broker/topics', { name: 'sums', partitions: 1 })
 await call('POST', '/broker/topics/sums/produce-ndjson?partition=0', [[1, most], [2, most], [3, most], [50, 1]].map(([time, value]) => `{"t":${time},"v":${value}}`).join('\n'))
 await call('POST', '/queries', { name: 'too_much', source: { topic: 'sums', event_time: 't' }, window: { tumbling: 10 }, aggregate: { n: 'sum(v)' } })
 await call('POST', '/queries', {
-  name: 'shown', source: { topic: 'flights', event_time: 'sched_dep' }, filter: 'dest != "LAX"', group_by: ['origin'], window: { tumbling: '1h' }, aggregate: { flights: 'count()' },
+  name: 'shown', source: { topic: 'flights', event_time: 'sched_dep', max_out_of_orderness: '0s' }, filter: 'dest != "LAX"', group_by: ['origin'], window: { tumbling: '1h' }, aggregate: { flights: 'count()' },
 })
 await call('POST', '/kv/app/greeting', 'hello')
 for (const fields of [[], [{ name: 'delay', type: 'int', default: 0 }]]) {

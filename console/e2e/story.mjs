@@ -74,7 +74,7 @@ check('one button loads the flights', async () => {
 
 const spec = {
   name: 'by_schedule',
-  source: { topic: 'flights', event_time: 'sched_dep' },
+  source: { topic: 'flights', event_time: 'sched_dep', max_out_of_orderness: '0s' },
   filter: 'dest != "LAX"',
   group_by: ['origin'],
   window: { tumbling: '1h' },

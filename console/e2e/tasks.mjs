@@ -296,7 +296,7 @@ check('the page of a query has one note about its late rows', async () => {
   const events = [1000, ...Array(100).fill(1)].map((t) => JSON.stringify({ t }))
   await call('POST', '/broker/topics', { name: 'stragglers', partitions: 1 })
   await call('POST', '/broker/topics/stragglers/produce-ndjson?partition=0', [...events, 'broken', '{"t":2000}'].join('\n'))
-  await call('POST', '/queries', { name: 'punctual', source: { topic: 'stragglers', event_time: 't' }, window: { tumbling: 10 }, aggregate: { n: 'count()' } })
+  await call('POST', '/queries', { name: 'punctual', source: { topic: 'stragglers', event_time: 't', max_out_of_orderness: '0s' }, window: { tumbling: 10 }, aggregate: { n: 'count()' } })
   await becomes(async () => (await call('GET', '/queries/punctual')).rows.out, 1)
   await page.goto(`${node.address}/#/queries/punctual`)
   await page.locator('.note', { hasText: 'Query "punctual" has left out rows with errors' }).waitFor()

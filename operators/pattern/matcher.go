@@ -6,6 +6,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
+	"leat/log/bus"
 	"leat/operators"
 )
 
@@ -25,6 +26,8 @@ type matcher struct {
 	finalStep int  // see Config.finalStep
 	work      int  // the rows and deadlines since the caller has reset it
 	hasLost   bool // MaxAttempts has prevented an attempt that might have won, so the state must not be stored
+
+	outages []bus.Gaps // see Pattern.SetOutages
 
 	row      int    // the current row of the batch
 	holds    uint32 // tester.holds of that row
@@ -377,9 +380,19 @@ func (m *matcher) deadline(k *keyState) dataflow.Time {
 	case k.firing:
 		return max(k.attempts[0].deadline, k.last.Plus(m.config.WithinMs))
 	case len(k.attempts) > 0:
-		return k.attempts[0].deadline
+		return m.afterOutages(k.attempts[0].deadline)
 	}
 	return dataflow.MaxTime
+}
+
+// afterOutages moves a deadline that is in an outage to its end.
+func (m *matcher) afterOutages(t dataflow.Time) dataflow.Time {
+	for i := 0; i < len(m.outages); i++ {
+		if gap, ok := m.outages[i].At(int64(t)); ok {
+			t, i = dataflow.Time(gap.UntilMs), -1 // that may be in an outage of an earlier partition
+		}
+	}
+	return t
 }
 
 // store saves a key, with a timer that is not after its deadline.

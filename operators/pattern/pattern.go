@@ -20,6 +20,7 @@ import (
 	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/operators/held"
 )
 
@@ -63,6 +64,10 @@ func (p *Pattern) Divide(w dataflow.Workers) (owners int) {
 
 // StopAt makes expressions fail soon after done is closed, see dataflow.Graph.StopAt.
 func (p *Pattern) StopAt(done <-chan struct{}) { p.matcher.tester.batch.StopAt(done) }
+
+// SetOutages sets the spans of event time in which no rows could be stored, or producers may still repeat their writes.
+// An attempt whose deadline is in one lasts until its end. The lists have to be final up to the next watermark.
+func (p *Pattern) SetOutages(outages []bus.Gaps) { p.matcher.outages = outages }
 
 // Process implements dataflow.Operator.
 func (p *Pattern) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {

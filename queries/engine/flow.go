@@ -37,6 +37,8 @@ type flow struct {
 	lease   *admission.Lease // only the job's goroutine uses it
 
 	awaitsStore bool // the job waits for records that the object store does not deliver, instead of failing
+	// passesLateRows is set if no late row fails the job: its caller sees them, or it repeats what has been committed.
+	passesLateRows bool
 
 	strictness *Strictness // may be nil
 
@@ -121,6 +123,50 @@ func (f *flow) newOutputBuffer(of *dataflow.Graph) epochoutput.Buffer {
 		Plan: f.plan, Origins: f.built.Origins, Readers: f.sources.Readers, Clock: f.clock,
 		FullBytes: f.options.EpochBytes, Branches: f.branches,
 	}, of)
+}
+
+// excuseOutages gives the patterns that wait for silence the outages of their topics. These are final up to a watermark
+// that has been computed before the call.
+func (f *flow) excuseOutages() error {
+	for _, s := range f.built.Silences {
+		var outages []bus.Gaps
+		for _, r := range f.sources.Readers {
+			if !slices.Contains(s.Sources, r.Input) {
+				continue
+			}
+			gaps, err := f.topics.Gaps(r.Topic, r.Partition)
+			if err != nil {
+				return fmt.Errorf("ask for the outages of %s: %w", r, err)
+			}
+			if len(gaps) > 0 && !slices.ContainsFunc(outages, func(g bus.Gaps) bool { return slices.Equal(g, gaps) }) {
+				outages = append(outages, gaps)
+			}
+		}
+		s.SetOutages(outages)
+	}
+	return nil
+}
+
+// CodeLateRow is the code of the error with which a job fails at a late row, see plan.Plan.StopsAtLateRows.
+const CodeLateRow = "late_row"
+
+// stopAtLateRow returns an error if the current operation of o, a batch of r, has a late row that the query may not
+// leave out. The epoch is then not committed.
+func (f *flow) stopAtLateRow(o *epochoutput.Buffer, r *input.Reader) error {
+	if f.passesLateRows || !f.plan.StopsAtLateRows(r.Source) {
+		return nil
+	}
+	offset, behindMs, found := o.FirstLateRow()
+	what := fmt.Sprintf("offset %d: the row is late by %s", offset, spec.FormatDuration(behindMs))
+	switch {
+	case found:
+	case o.HasLateWindows():
+		what, behindMs = fmt.Sprintf("offset %d: one of the next rows is late for some of its windows", r.Next), 60_000
+	default:
+		return nil
+	}
+	return fault.New(fault.Unprocessable, CodeLateRow, "stopped at %s, %s, and the query states no delay; %s", r, what,
+		f.plan.DelayAdvice(r.Source, behindMs))
 }
 
 // refreshValues makes later key-value lookups see all writes that have been acknowledged so far. A looked-up value is

@@ -33,7 +33,7 @@ import (
 //
 // Invariants, until the job has taken over:
 //
-//  1. No reader passes the offset that the predecessor has committed.
+//  1. No reader passes the offset that the predecessor has committed, unless that has failed at a late row; see readOn.
 //  2. Neither the operators' watermark nor now() passes that of the predecessor. So the backfill has no window that the
 //     predecessor has yet to emit.
 //  3. Once the predecessor is halting, a pass ends at exactly its watermark. So the backfill has each window that the
@@ -68,6 +68,8 @@ type Predecessor struct {
 	Alarms map[string]int
 	// Seeds has the tables that start with the rows of the predecessor, see seed.go.
 	Seeds plan.Seeds
+	// FailedAtLateRow reports whether the predecessor's job with a generation has failed with CodeLateRow. It may be nil.
+	FailedAtLateRow func(generation uint64) (bool, error)
 	// IsHalting reports whether the predecessor has been asked to halt.
 	IsHalting func() bool
 	// Reached is called on the job's goroutine at the end of each pass. It must not block.
@@ -333,6 +335,9 @@ func (j *Job) followPredecessor(ctx context.Context) error {
 	h := &j.handover
 	if !h.nextCheck.IsZero() {
 		return h.check()
+	}
+	if err := h.readOn(); err != nil {
+		return err
 	}
 	isEnd := h.isAt(h.read)
 	j.deferral.mustSave = true // a recomputation could not derive the idle markers from the records

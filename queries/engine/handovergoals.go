@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"leat/dataflow"
 	"leat/log"
 	"leat/queries/engine/internal/cuts"
 	"leat/queries/engine/internal/input"
@@ -154,4 +155,31 @@ func (h *handover) endOfNewInput(r *input.Reader, ends map[string]log.Offset) (l
 	}
 	_, err := r.Refresh(h.flow.topics)
 	return r.End, err
+}
+
+// readOnRecords is by how much readOn extends a pass at a time.
+const readOnRecords = 256
+
+// readOn extends a pass that has reached the offsets of a predecessor which has failed at a late row. The job reads on
+// while a longer delay keeps its watermark below the predecessor's, because raiseWatermarks would make that row late
+// again. The operators emit nothing beyond the predecessor's watermark meanwhile.
+func (h *handover) readOn() error {
+	if h.from.FailedAtLateRow == nil || h.retired || h.watermark == dataflow.MaxTime || h.flow.plan.PairsOnArrival ||
+		!h.isAt(h.read) {
+		return nil
+	}
+	if failed, err := h.from.FailedAtLateRow(h.old.Generation); err != nil || !failed {
+		return err
+	}
+	s := h.flow.sources
+	for i, r := range s.Readers {
+		if r.Source.Apart || r.Source.Cuts || s.Times[i].Watermark(i) >= h.watermark {
+			continue
+		}
+		if _, err := r.Refresh(h.flow.topics); err != nil {
+			return err
+		}
+		h.read[i] = max(r.Next, min(r.End, r.Next+readOnRecords))
+	}
+	return nil
 }

@@ -51,7 +51,7 @@ func HighestBefore(
 				return 0, err
 			}
 		}
-		if err := built.Graph.Process(b.ForOperators(int(partition), operators.MaxElements), noOutput{}); err != nil {
+		if err := built.Graph.Process(b.ForOperators(int(partition), operators.MaxElements), &plan.Discard{}); err != nil {
 			return 0, err
 		}
 		if highest() != dataflow.MinTime {
@@ -63,19 +63,3 @@ func HighestBefore(
 	}
 	return highest().Plus(source.WatermarkDelay()), nil
 }
-
-// noOutput is a sink that drops everything.
-type noOutput struct{}
-
-func (noOutput) Rows(*dataflow.Batch) error                              { return nil }
-func (noOutput) Filtered(int)                                            {}
-func (noOutput) Used(int)                                                {}
-func (noOutput) Unnested(int)                                            {}
-func (noOutput) Waiting(int)                                             {}
-func (noOutput) LateWindows(int64)                                       {}
-func (noOutput) Late(*dataflow.Batch, int, dataflow.Time, dataflow.Time) {}
-func (noOutput) Dead(*dataflow.Batch, int, string, string)               {}
-func (noOutput) Full() bool                                              { return false }
-func (noOutput) Enter(int) int                                           { return 0 }
-func (noOutput) Passed(int, int, int)                                    {}
-func (noOutput) Unmatched(int, [2]int64)                                 {}

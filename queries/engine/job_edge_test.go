@@ -110,7 +110,7 @@ func TestSemantics02Conservation(t *testing.T) {
 		`{"t":29,"k":"a","v":1}`, // late by it
 		`{"t":"1970-01-01T00:00:00.045Z","k":"b","v":7}`,
 	})
-	got := runTrial(t, b, `{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},"filter":"v > 0",`+
+	got := runTrial(t, b, `{"name":"q","source":{"topic":"in","event_time":"t","max_out_of_orderness":"0s","until":"end"},"filter":"v > 0",`+
 		`"group_by":["k"],"window":{"tumbling":10},"aggregate":{"n":"count()","s":"sum(w)"}}`, Options{BatchRows: 3})
 	checkConservation(t, got)
 	if got.Rows != (checkpoint.RowCounts{In: 12, Used: 2, Filtered: 2, Late: 2, DeadLettered: 6, Out: 2}) {

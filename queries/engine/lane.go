@@ -67,7 +67,7 @@ func (r *lane) noteFanOut(records, rows int) {
 
 // explain adds the reader's position to an error from the operators. It returns state limit errors unchanged.
 func (r *lane) explain(err error) error {
-	if fault.KindOf(err) == fault.Unprocessable && fault.As(err).Code == statebudget.CodeStateLimit {
+	if code := fault.CodeOf(err); code == statebudget.CodeStateLimit || code == CodeLateRow {
 		return err
 	}
 	return fmt.Errorf("process %s at offset %d: %w", r, r.Next, err)

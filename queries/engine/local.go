@@ -7,8 +7,10 @@ import (
 	"slices"
 	"sync"
 
+	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/node/statebudget"
 	"leat/queries/plan"
 	"leat/queries/plan/sample"
 	"leat/queries/spec"
@@ -30,13 +32,12 @@ type LocalConfig struct {
 
 // RunLocal runs a plan over everything in the topics, closes every window and stores nothing.
 // "start", "until" and "idle_timeout" are ignored, changes are not emitted, and sinks are not
-// written to. Otherwise it is the same job as in a node.
+// written to. A row is late only in a source that states a delay. Otherwise it is the same job as in a node.
 //
 // Output is called from the calling goroutine, epoch by epoch. The counts are those of the last epoch, even after an
 // error. An error either has a fault.Kind or comes from Output.
 func RunLocal(ctx context.Context, c LocalConfig) (checkpoint.RowCounts, error) {
-	p := *c.Plan
-	p.Sources = slices.Clone(p.Sources)
+	p := c.Plan.AwaitingAllRows()
 	for i := range p.Sources {
 		s := &p.Sources[i]
 		s.Start, s.UntilEnd, s.IdleTimeout = spec.Start{Kind: spec.StartEarliest}, false, 0
@@ -44,9 +45,14 @@ func RunLocal(ctx context.Context, c LocalConfig) (checkpoint.RowCounts, error) 
 	p.Changes, p.PairsOnArrival = false, false // which changes are emitted depends on the clock
 	first := &firstRecords{TopicReader: c.Topics, records: map[string][]log.Record{}}
 	last, err := RunScratch(ctx, Config{
-		Plan: &p, Values: c.Values, Clock: c.Clock, Options: c.Options, ReadOnce: true, NowMs: c.NowMs,
+		Plan: p, Values: c.Values, Clock: c.Clock, Options: c.Options, ReadOnce: true, NowMs: c.NowMs,
 		Strictness: &Strictness{},
 	}, first, c.Output)
+	holdsAll := !slices.Equal(p.Delays(), c.Plan.Delays())
+	if waits, _ := p.Waits(); waits && holdsAll && fault.CodeOf(err) == statebudget.CodeStateLimit {
+		err = fmt.Errorf(`%w; or state a delay like "max_out_of_orderness": "1h", because without one all windows stay `+
+			`open until the input ends`, err)
+	}
 	if err != nil {
 		err = fmt.Errorf("run query %q: %w", p.Name, err)
 	}

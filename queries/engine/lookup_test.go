@@ -45,7 +45,7 @@ func lookupTrial(t testing.TB, b *fakebus.Bus, v *fakebus.Values, spec string, o
 	return got
 }
 
-const lookupSource = `{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},"lookup":{"kv":"airports","key":"o","as":"airport"`
+const lookupSource = `{"name":"q","source":{"topic":"in","event_time":"t","max_out_of_orderness":"0s","until":"end"},"lookup":{"kv":"airports","key":"o","as":"airport"`
 
 // TestLookup: a key finds what it holds, in whatever form keys are equal, and rows
 // without go or stay; the filter, the groups and the aggregates see what was found.

@@ -159,7 +159,7 @@ func TestStateLimitWithinABatch(t *testing.T) {
 func TestLargeValuesDoNotChangeResults(t *testing.T) {
 	t.Parallel()
 	records := append(numbered(300, `{"t":1#,"id":#,"w":60000}`), `{"t":1,"id":0,"w":1}`, `{"t":2000,"id":0,"w":-1}`)
-	const query = `{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},"filter":"id != 7",
+	const query = `{"name":"q","source":{"topic":"in","event_time":"t","max_out_of_orderness":"0s","until":"end"},"filter":"id != 7",
 		"group_by":[{"g":"repeat(string(id % 2), w)"}],"window":{"tumbling":1000},"aggregate":{"n":"count()"},
 		"select":{"g":"g[:1]","n":"n"}}`
 	for _, o := range []Options{{}, {BatchRows: 1}, {Backlog: 1, Workers: 2, BatchRows: 100}} {

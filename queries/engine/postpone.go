@@ -32,6 +32,9 @@ func (m *watermarks) postponesResults() bool {
 func (m *watermarks) advanceJoins(ctx context.Context) error {
 	m.coalesced = coalescedSteps{}
 	for w := m.flow.sources.Watermark(); w > max(m.joined, m.progress.advanced); w = m.flow.sources.Watermark() {
+		if err := m.flow.excuseOutages(); err != nil {
+			return err
+		}
 		err := m.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			done, moved, err = m.flow.graph.AdvanceHolders(w, sink)
 			m.changes.pending = m.changes.pending || moved && !done

@@ -35,7 +35,7 @@ func TestStepsCountRows(t *testing.T) {
 	}{
 		{`{"name":"q","source":{"topic":"in","until":"end"}}`, []string{"results 5>5 @0", "source 6>5 @0"}},
 		{
-			`{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},"filter":"v < 9","group_by":["k"],
+			`{"name":"q","source":{"topic":"in","event_time":"t","max_out_of_orderness":"0s","until":"end"},"filter":"v < 9","group_by":["k"],
 			"window":{"tumbling":10},"aggregate":{"n":"count()"},"having":"k == \"a\" or window_start > 0",
 			"select":{"k":"k"}}`,
 			[]string{
@@ -43,13 +43,13 @@ func TestStepsCountRows(t *testing.T) {
 			},
 		},
 		{
-			`{"name":"q","source":{"topic":"in","event_time":"t","until":"end","unnest":{"path":"on","as":"one"}},
+			`{"name":"q","source":{"topic":"in","event_time":"t","max_out_of_orderness":"0s","until":"end","unnest":{"path":"on","as":"one"}},
 			"group_by":["k"],"window":{"tumbling":10},"aggregate":{"n":"count()"},"top":{"by":"-n","n":1}}`,
 			[]string{"results 2>2 @25", "source 6>6 @25", "top 2>2 @25", "window 6>2 @25"},
 		},
 		{
-			`{"name":"q","join":{"on":[["k","k"]],"window":{"within":1},"left":{"topic":"in","event_time":"t","until":"end"},
-			"right":{"topic":"in","event_time":"t","until":"end"}},"filter":"left.v == right.v"}`,
+			`{"name":"q","join":{"on":[["k","k"]],"window":{"within":1},"left":{"topic":"in","event_time":"t","max_out_of_orderness":"0s","until":"end"},
+			"right":{"topic":"in","event_time":"t","max_out_of_orderness":"0s","until":"end"}},"filter":"left.v == right.v"}`,
 			[]string{"filter 6>4 @25", "join 10>6 @25", "left 6>5 @25", "results 4>4 @25", "right 6>5 @25", "select 4>4 @25"},
 		},
 	} {

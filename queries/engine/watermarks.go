@@ -64,6 +64,9 @@ func (m *watermarks) advanceAll(ctx context.Context) error {
 		if w <= m.progress.advanced && apart == m.advancedApart && !m.progress.mustPair {
 			break
 		}
+		if err := m.flow.excuseOutages(); err != nil {
+			return err
+		}
 		m.flow.graph.SetApart(apart)
 		err := m.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			done, moved, err = m.flow.graph.Advance(w, sink)

@@ -359,7 +359,7 @@ func (w *worker) operate(o *epochoutput.Buffer, process func() error) error {
 		return err
 	}
 	if err == nil {
-		err = w.flow.stopOnError(o)
+		err = cmp.Or(w.flow.stopOnError(o), w.flow.stopAtLateRow(o, w.flow.lanes[w.source].Reader))
 	}
 	if err != nil {
 		return err

@@ -59,6 +59,8 @@ type Pipeline struct {
 	TemporalJoins []*joins.Join
 	// IndexedJoins are the joins for which joins.Join.HasIndex is true.
 	IndexedJoins []*joins.Join
+	// Silences are the patterns with "for" whose rows have append times, in which an outage would look like silence.
+	Silences []Silence
 	// Hashes has the settings by which unchanged rows are recognized. The job completes them.
 	Hashes *operators.RowHashes
 	// Gathers is the aggregation node that should receive changes while the query catches up, or 0 if there is none.
@@ -81,6 +83,12 @@ func (p *Pipeline) ReleasableBytes() int64 {
 		held -= p.Graph.StateBytesOf(node) + p.Graph.UnflushedOf(node)
 	}
 	return held
+}
+
+// Silence is a pattern, with the indexes in Plan.Sources of the sources whose outages it has to excuse.
+type Silence struct {
+	*pattern.Pattern
+	Sources []int
 }
 
 // Origin identifies the stage of a step. Dead letters and late rows are labelled with it.

@@ -116,12 +116,7 @@ func (o timeOrigin) of(ctx context.Context, s *Source, records [][]byte, as code
 // eventTimes returns the event times of records, skipping those that are invalid or seem to be in another unit. If the
 // time is in an unnested array, it reads only the first element, and only if the time is a plain field.
 func (s *Source) eventTimes(ctx context.Context, from *sourceStep, records []log.Record) (times []dataflow.Time) {
-	b := &dataflow.Batch{Rows: len(records)}
-	for _, r := range records {
-		b.Values, b.RecordKeys = append(b.Values, r.Value), append(b.RecordKeys, r.Key)
-		b.Headers = append(b.Headers, r.AllHeaders())
-		b.Offsets, b.Times = append(b.Offsets, r.Offset), append(b.Times, dataflow.Time(r.TimeMs))
-	}
+	b := batchOf(records)
 	if s.Writer != nil {
 		for row := range records {
 			if stamp, _ := stampReader(s.Writer, false)(b, row); stamp.Time != dataflow.MinTime {
@@ -157,6 +152,16 @@ func (s *Source) eventTimes(ctx context.Context, from *sourceStep, records []log
 		}
 	}
 	return times
+}
+
+func batchOf(records []log.Record) *dataflow.Batch {
+	b := &dataflow.Batch{Rows: len(records)}
+	for _, r := range records {
+		b.Values, b.RecordKeys = append(b.Values, r.Value), append(b.RecordKeys, r.Key)
+		b.Headers = append(b.Headers, r.AllHeaders())
+		b.Offsets, b.Times = append(b.Offsets, r.Offset), append(b.Times, dataflow.Time(r.TimeMs))
+	}
+	return b
 }
 
 // hasOtherUnit reports whether t seems to be in a unit other than milliseconds.

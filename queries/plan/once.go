@@ -23,6 +23,9 @@ func (p *Plan) Once() *Plan {
 	return &once
 }
 
+// endlessDelayMs is the whole range of event times.
+const endlessDelayMs = 2 * dataflow.MaxEventTime
+
 // OverAllRecords is like Once, but the plan starts at the first records, and no row is late whatever their order. So
 // windows and joins keep their state until the input ends, unless they use the append time.
 func (p *Plan) OverAllRecords() *Plan {
@@ -32,11 +35,16 @@ func (p *Plan) OverAllRecords() *Plan {
 		s := &all.Sources[i]
 		s.Start = spec.Start{Kind: spec.StartEarliest}
 		s.MaxDelay, s.LiveFrom, s.IdleTimeout, s.IdleAdvance = 0, 0, 0, false
-		if ordered := s.Table || s.Writer == nil && s.EventTime == operators.AppendTime; !ordered {
-			s.MaxOutOfOrderness = 2 * dataflow.MaxEventTime // the whole range of event times
+		if !s.isInOrder() {
+			s.MaxOutOfOrderness = endlessDelayMs
 		}
 	}
 	return all
+}
+
+// isInOrder reports whether the offsets of the source's records give their order.
+func (s *Source) isInOrder() bool {
+	return s.Table || s.Writer == nil && s.EventTime == operators.AppendTime
 }
 
 // IsOnce reports whether the plan is a result of Once.

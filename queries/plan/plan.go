@@ -118,6 +118,7 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 			s.Sources[i].sinkDigits = sinkDigits
 			s.Sources[i].Apart = waits && !from.awaited
 			if from.topic != nil {
+				s.Sources[i].setDefaultDelay(s.names.DropsLateRows)
 				from.index, p.Sources = len(p.Sources), append(p.Sources, s.Sources[i])
 			}
 		}

@@ -31,6 +31,9 @@ type Semantics struct {
 	KeySubjects map[string]recordkey.Subjects
 	// LooseKeysBefore is passed on as tables.Config.LooseBefore, in ms since the epoch.
 	LooseKeysBefore int64
+	// DropsLateRows gives each source that states no delay a stated delay of 0. It is set for the queries that were stored
+	// when that was the default.
+	DropsLateRows bool
 }
 
 // Semantics returns what a version that starts with this plan stores, so that its later plans have the same state.
@@ -39,6 +42,7 @@ func (p *Plan) Semantics(ctx context.Context) (s Semantics, err error) {
 	s.Choices = Choices{KeepsFilters: !p.PushesFilters(), OrderedJoins: !slices.ContainsFunc(p.stages, joinsStreams)}
 	s.Choices.UnrankedComparisons = p.last().names.Choices.UnrankedComparisons
 	s.PlainProtobuf, s.KeySchemas = p.last().names.PlainProtobuf, p.keySchemas()
+	s.DropsLateRows = p.last().names.DropsLateRows
 	s.KeySubjects, err = p.keySubjects(ctx)
 	return s, err
 }

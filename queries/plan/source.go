@@ -25,6 +25,9 @@ type Source struct {
 	// Apart means that the source does not hold back the watermark of the query. It is set if no step waits for this
 	// source's watermark, but some step waits for that of another source.
 	Apart bool
+	// NeedsDelay means that the user has not said how long to wait for the source's rows, so none of them may be left out
+	// as late; see laterows.go.
+	NeedsDelay bool
 
 	packedPaths  []codecs.Path  // see DecodedPaths
 	prefilter    *prefilter     // nil if there is none

@@ -127,6 +127,9 @@ func (p *patternStep) build(b *builder) error {
 		return err
 	}
 	b.add("pattern", p.title(), op)
+	if sources := b.plan.appendedSources(b.stage); p.ForMs > 0 && sources != nil {
+		b.Silences = append(b.Silences, Silence{op, sources})
+	}
 	b.patterns[b.stage.statefulNode(p).ID] = op
 	b.layout, b.laneCount = layout{}, 0
 	return nil

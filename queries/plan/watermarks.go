@@ -112,6 +112,19 @@ func (s *Source) hasAppendTimes() bool {
 	return meta >= 0 && meta < len(s.Meta) && s.Meta[meta].Of == dataflow.AppendTime && s.Meta[meta].Field < 0
 }
 
+// appendedSources returns the indexes of the sources from which a stage gets append times as event times.
+func (p *Plan) appendedSources(s *stage) (list []int) {
+	for _, from := range s.sources {
+		if from.topic != nil && p.Sources[from.index].appended {
+			list = append(list, from.index)
+		}
+		for _, input := range from.inputs {
+			list = append(list, p.appendedSources(input)...)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(list)))
+}
+
 // WatermarkHold returns how far the watermark of the results can be behind that of the sources, in ms.
 func (p *Plan) WatermarkHold() int64 {
 	var hold dataflow.Time

@@ -36,6 +36,9 @@ func (p *Plan) AsWriter() spec.Writer {
 		Windowed: rows.Windowed, WindowMs: s.fixedLength(), Members: rows.Members, Row: spec.AsStored(p.Row),
 		Silent: !rows.IsTable() && !s.hasFinalRows() && endless, Sources: p.follows, OutOfStep: p.outOfStep(),
 	}
+	w.LacksDelay = w.Partitioned && !w.Table && slices.ContainsFunc(p.Sources, func(s Source) bool {
+		return !s.StatesDelay && s.hasOwnTimes()
+	})
 	if w.Table || w.Grouped {
 		w.Key, w.NullableKey = keyMembersOf(rows.Key), w.Table && rows.NullableKey
 	}

@@ -232,7 +232,7 @@ func (p *parser) window(n *Node) {
 			p.Invalid(m, `"allowed_lateness" is given twice, inside and outside "window": remove one`)
 			return
 		}
-		p.spec.AllowedLateness = p.duration(m)
+		p.spec.AllowedLateness = p.lateness(m)
 	}
 }
 

@@ -183,7 +183,7 @@ func (p *parser) joinLateness(n *Node) {
 		case given:
 			p.Invalid(m, `"allowed_lateness" is given twice: remove one`)
 		default:
-			p.spec.AllowedLateness, given = p.duration(m), true
+			p.spec.AllowedLateness, given = p.lateness(m), true
 		}
 	}
 }

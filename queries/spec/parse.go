@@ -169,7 +169,7 @@ func (p *parser) parseSteps() {
 		p.results(root.Member("results"))
 	}
 	if n := p.at.lateness; n != nil {
-		s.AllowedLateness = p.duration(n)
+		s.AllowedLateness = p.lateness(n)
 	}
 	p.ofTables()
 	p.rankedRows()

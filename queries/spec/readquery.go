@@ -69,7 +69,7 @@ func similar(name string, known []string) string {
 
 // stageOf returns a stage whose rows are those of a writer. If they are a stream, it has one partition.
 func (g *graph) stageOf(w *Writer, at, reference *Node) *Query {
-	source := Source{Topic: w.Topic(), Writer: w, At: at}
+	source := Source{Topic: w.Topic(), Writer: w, StatesDelay: !w.LacksDelay, At: at}
 	if w.Zone != "" {
 		source.Instants.Zone, _ = g.zones.Zone(w.Zone) // the writer has been created with it
 	}

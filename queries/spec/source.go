@@ -86,9 +86,17 @@ func (p *parser) topicMembers(n *Node, s *Source) {
 		p.Invalid(advance, `"idle_advance" needs "idle_timeout", the time without new records after which it applies`)
 	}
 	s.MaxDelay, s.LiveFrom = p.maxDelay(n, s.Topic), p.liveFrom(n)
+	s.StatesDelay = s.MaxDelay > 0 || n.Member("max_out_of_orderness") != nil
 	p.formatOf(n, s)
 	s.Envelope = p.envelope(n)
 	p.describeTopic(s)
+}
+
+// lateness reads "allowed_lateness". n may be nil.
+func (p *parser) lateness(n *Node) (ms int64) {
+	ms = p.duration(n)
+	p.zeroLateness = p.zeroLateness || n != nil && ms == 0
+	return ms
 }
 
 // ReplacedByMaxDelay returns the members of a source that cannot be combined with "max_delay".

@@ -88,7 +88,8 @@ type Source struct {
 	Instants          codecs.Instants    // how event times are written
 	MaxDelay          int64              // ms from an event to its append time; 0 = event times move the watermark
 	LiveFrom          int64              // append time in epoch ms before which MaxDelay does not apply; 0 = none
-	MaxAhead          int64              // ms; 0 = any distance
+	MaxAhead          int64              // ms; 0 = the default of operators.EventTime
+	StatesDelay       bool               // the spec says how long to wait for its rows, even if that is 0
 	MaxOutOfOrderness int64              // ms
 	IdleTimeout       int64              // ms; 0 = there is none
 	IdleAdvance       bool               // event time advances with the clock while all partitions are idle

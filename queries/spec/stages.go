@@ -28,6 +28,8 @@ type graph struct {
 	reading []string          // the stages that are being parsed, each a reader of the next
 	stages  []*Query          // those that have been parsed, each after the ones that it reads
 	names   map[string]bool   // of all stages, implicit ones included
+
+	zeroLateness bool // a stage has an "allowed_lateness" of 0, which counts as a stated delay for all sources
 }
 
 // AllStages returns the stages of a query and then the query itself, each after those that it reads.
@@ -191,6 +193,7 @@ func (g *graph) passLatenessBack() {
 			if s.Writer == nil || s.Writer.Partitioned { // other results are in order, and never late
 				s.LatenessMs = max(q.AllowedLateness, wanted[q])
 			}
+			s.StatesDelay = s.StatesDelay || s.LatenessMs > 0 || g.zeroLateness
 			for _, from := range s.From {
 				if s.LatenessMs > 0 && g.env.Rows.Partitioned(from) {
 					wanted[from] = max(wanted[from], s.LatenessMs)

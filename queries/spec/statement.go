@@ -54,7 +54,7 @@ func (p *parser) parseStatement(n *Node) {
 	p.emit(root.Member("emit"))
 	p.copies(root)
 	p.results(root.Member("results"))
-	q.AllowedLateness = p.duration(root.Member("allowed_lateness"))
+	q.AllowedLateness = p.lateness(root.Member("allowed_lateness"))
 
 	before, s := p.found, &Statement{Reader: p.Reader, parser: p}
 	s.SQL = strings.Join(p.TextList(n), "\n")

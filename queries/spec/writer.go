@@ -41,6 +41,8 @@ type Writer struct {
 	// them, it is named by CountedTime instead of EventTime, which release 0.5 takes for milliseconds.
 	TimeUnits   map[string]string `json:"time_units,omitempty"`
 	CountedTime string            `json:"counted_time,omitempty"`
+	// LacksDelay means that the rows are Partitioned, and that their watermarks come from a source that states no delay.
+	LacksDelay bool `json:"lacks_delay,omitempty"`
 	// Silent means that the query writes no rows, because its groups never end.
 	Silent bool `json:"silent,omitempty"`
 	// Evolves means that members come from envelopes, so that their types are only known from the records.

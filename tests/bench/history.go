@@ -75,7 +75,8 @@ func (e *engineBench) longHistory() error {
 // the view has ever new keys.
 func (h *history) fill() (tableBytes, viewBytes int64, _ error) {
 	const columns = "id bigint, at timestamptz, device text, value int"
-	err := h.sql("CREATE TABLE events (" + columns + ") WITH (event_time = 'at', partitions = 2)")()
+	const options = "event_time = 'at', max_out_of_orderness = '0s', partitions = 2"
+	err := h.sql("CREATE TABLE events (" + columns + ") WITH (" + options + ")")()
 	var body []byte
 	for i := 0; i < h.rows && err == nil; i++ {
 		at := i

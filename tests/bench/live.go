@@ -120,7 +120,7 @@ func (b *liveBench) live(partitions int, spec string) contestant {
 		if spec == "" {
 			return b.send(name, false)
 		}
-		const query = `{"name":%[1]q,"source":{"topic":%[1]q,"event_time":"ts"},%[2]s}`
+		const query = `{"name":%[1]q,"source":{"topic":%[1]q,"event_time":"ts","max_out_of_orderness":"0s"},%[2]s}`
 		if _, err := b.leat.client.Queries().Create(b.ctx, fmt.Appendf(nil, query, name, spec)); err != nil {
 			return out, err
 		}

@@ -23,7 +23,7 @@ const (
 // smallQuery returns the spec of a query over the table sales. A third each are totals in SQL, tumbling windows, and
 // filters that match nothing.
 func smallQuery(i int) []byte {
-	const source = `"source":{"topic":"sales","event_time":"at"}`
+	const source = `"source":{"topic":"sales","event_time":"at","max_out_of_orderness":"0s"}`
 	return fmt.Appendf(nil, [...]string{
 		`{"name":"q%d","sql":"SELECT shop, count(*) AS n, sum(amount + %[1]d) AS total FROM sales GROUP BY shop"}`,
 		`{"name":"q%d",` + source + `,"group_by":["shop"],"window":{"tumbling":"1h"},"aggregate":{"total":"sum(amount + %[1]d)"}}`,

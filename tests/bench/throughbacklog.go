@@ -27,7 +27,8 @@ const (
 	mirrorVersion    = "4.1.2"
 
 	// skewedQuery gets late rows if it takes a partition for idle that has yet to be copied.
-	skewedQuery = `{"name":"backlog","source":{"topic":"prod.events","event_time":"ts","idle_timeout":"5s"},
+	skewedQuery = `{"name":"backlog","source":{"topic":"prod.events","event_time":"ts","idle_timeout":"5s",
+		"max_out_of_orderness":"0s"},
 		"filter":"status == 'ok' and amount > 10","group_by":["user"],"window":{"tumbling":"10s"},
 		"aggregate":{"n":"count()","total":"sum(amount)"}}`
 

@@ -21,7 +21,8 @@ const (
 
 	selectPairs  = `"select":{"id":"left.id","user":"left.user","amount":"right.amount"}`
 	windowedJoin = `"join":{"on":[["id","id"]],"window":{"tumbling":"10s"},
-		"left":{"topic":"prod.orders","until":"end"},"right":{"topic":"prod.payments","until":"end"}},` + selectPairs
+		"left":{"topic":"prod.orders","until":"end","max_out_of_orderness":"0s"},
+		"right":{"topic":"prod.payments","until":"end","max_out_of_orderness":"0s"}},` + selectPairs
 )
 
 // joiner writes the pairs of its input to a topic of Kafka, and returns the time for that.

@@ -57,10 +57,10 @@ var queryScenes = []adviceScene{
 		check: totalsView, want: "x,16"},
 	{advice: howto.RunQuery, body: `{"source":{"topic":"in"},"select":{"b":"a * 111"}}`, want: "777"},
 	{advice: howto.RestartQuery, names: "once", setup: "leat topic create times --partitions 1 && " +
-		createCommand(`{"name":"once","source":{"topic":"times","until":"end"}}`) + ` && leat produce times '{"t":1800000000000}'`,
+		createCommand(`{"name":"once","source":{"topic":"times","until":"end"}}`) + ` && leat produce times '{"t":1790001800000}'`,
 		call: "GET /queries/once/results", command: "leat query results once", check: "leat query results once -o json", want: "1800"},
 	{advice: howto.ShowOpenWindows, names: "hours", setup: createCommand(`{"name":"hours",
-		"source":{"topic":"times","event_time":"t"},"window":{"tumbling":"1h"},"aggregate":{"n":"sum(42)"}}`),
+		"source":{"topic":"times","event_time":"t","max_out_of_orderness":"0s"},"window":{"tumbling":"1h"},"aggregate":{"n":"sum(42)"}}`),
 		call: "GET /queries/hours/results", command: "leat query results hours", want: "42"},
 	{advice: howto.ShowLateRows, names: "hours", setup: `leat produce times '{"t":1700000000000}'`,
 		call: "GET /queries/hours/results", command: "leat query results hours", want: "1700000000000"},

@@ -291,13 +291,10 @@ func (g *Graph) inputJSON(in *Input) string {
 	case in.Stage != nil:
 		parts[0] = `"query":` + quote(in.Stage.Name)
 	case !in.Table:
-		parts = append(parts, `"event_time":"t"`)
+		parts = append(parts, `"event_time":"t"`+in.timeOptions(Milliseconds))
 	}
 	if in.Stage == nil && g.UntilEnd {
 		parts = append(parts, `"until":"end"`)
-	}
-	if in.OutOfOrder > 0 {
-		parts = append(parts, `"max_out_of_orderness":`+duration(in.OutOfOrder))
 	}
 	switch {
 	case in.Key != nil:
@@ -352,4 +349,9 @@ func (g *Graph) String() string {
 		}
 	}
 	return b.String()
+}
+
+// timeOptions returns the members that let every event time move the watermark of a topic, and accept late rows.
+func (in *Input) timeOptions(c Clock) string {
+	return `,"max_ahead":` + duration(farAhead) + `,"max_out_of_orderness":` + duration(c.milliseconds(in.OutOfOrder))
 }

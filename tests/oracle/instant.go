@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"cmp"
 	"math/big"
 	"regexp"
 	"strconv"
@@ -119,7 +120,11 @@ func inZone(local int64, name string) int64 {
 // ok is false if none does. A row that is too far ahead counts only if the partition has had no other rows for as long.
 func (e *evaluation) moves(p int, t, appendMs int64) (counts int64, ok bool) {
 	of := e.timeExpr(p)
-	if e.q.Ahead == 0 || of == nil || t <= appendMs+e.q.Ahead {
+	if e.q.Defaults && of != nil && appendMs != 0 {
+		return min(t, appendMs), t < appendMs+time.Hour.Milliseconds()
+	}
+	ahead := cmp.Or(e.q.Ahead, farAhead)
+	if e.q.Defaults || of == nil || t <= appendMs+ahead {
 		delete(e.aheadSince, p)
 		return t, true
 	}
@@ -129,8 +134,11 @@ func (e *evaluation) moves(p int, t, appendMs int64) (counts int64, ok bool) {
 	if _, before := e.aheadSince[p]; !before {
 		e.aheadSince[p] = appendMs
 	}
-	return appendMs - e.q.Ahead, appendMs-e.aheadSince[p] >= e.q.Ahead
+	return appendMs - ahead, appendMs-e.aheadSince[p] >= ahead
 }
+
+// farAhead is the "max_ahead" of the cases whose event times have little to do with their append times.
+const farAhead = 10_000 * 365 * 86_400_000
 
 // timeMembers returns the JSON members of a source that describe its event times.
 func (q *Query) timeMembers() string {
@@ -141,8 +149,8 @@ func (q *Query) timeMembers() string {
 	if q.Times.Zone != "" {
 		parts = append(parts, `"time_zone":`+quote(q.Times.Zone))
 	}
-	if q.Ahead > 0 {
-		parts = append(parts, `"max_ahead":`+duration(q.Ahead))
+	if !q.Defaults && !q.MaxDelay {
+		parts = append(parts, `"max_ahead":`+duration(cmp.Or(q.Ahead, farAhead)))
 	}
 	if len(parts) == 0 {
 		return ""

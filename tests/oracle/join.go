@@ -461,7 +461,7 @@ func (q *Query) sourceJSON(topic string, start Start, until bool, where *Expr, u
 	}
 	if q.MaxDelay && eventTime != nil {
 		source = append(source, `"max_delay":`+duration(outOfOrder))
-	} else if outOfOrder > 0 {
+	} else if outOfOrder > 0 || eventTime != nil && !q.Defaults {
 		source = append(source, `"max_out_of_orderness":`+duration(outOfOrder))
 	}
 	if idle > 0 {

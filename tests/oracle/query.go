@@ -17,7 +17,8 @@ type Query struct {
 	Unnest        *Unnest // nil = one row per record
 	EventTime     *Expr   // nil = append time
 	Times         Times   // format of event times, on both sides of a join
-	Ahead         int64   // ms by which a row may move the watermark past its append time; 0 = no limit
+	Ahead         int64   // ms by which a row may move the watermark past its append time; 0 = farAhead
+	Defaults      bool    // the spec states neither "max_ahead" nor a delay; the fields for these have to be 0
 	OutOfOrder    int64   // ms
 	MaxDelay      bool    // OutOfOrder is the "max_delay" of each source that has an event time
 	Lateness      int64   // ms

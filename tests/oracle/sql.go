@@ -94,9 +94,7 @@ func (g *Graph) tableJSON(in *Input) string {
 	case Seconds:
 		options = `,"event_time_unit":"s"`
 	}
-	if in.OutOfOrder > 0 {
-		options += `,"max_out_of_orderness":` + duration(g.SQL.Clock.milliseconds(in.OutOfOrder))
-	}
+	options += in.timeOptions(g.SQL.Clock)
 	if g.UntilEnd {
 		options += `,"until":"end"`
 	}

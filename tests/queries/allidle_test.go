@@ -57,7 +57,7 @@ func TestSemantics01AllIdle(t *testing.T) {
 }
 
 func testAllIdle(t *testing.T, text, remedy string) {
-	with := func(members string) string { return strings.ReplaceAll(text, "IDLE", members) }
+	with := func(members string) string { return droppingLateRows(strings.ReplaceAll(text, "IDLE", members)) }
 	b := querytest.Bus(t, nil, []string{`{"t":10000,"k":"a"}`, `{"t":20000,"k":"a"}`, `{"t":30000,"k":"a"}`}, nil)
 	if err := b.CreateTopic("other", 2); err != nil {
 		t.Fatal(err)

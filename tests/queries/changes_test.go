@@ -20,7 +20,7 @@ func TestChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"b"}`})
 		m := startManager(t, b, "one")
-		m.create(strings.Replace(liveSpec, `"group_by"`, `"emit":"changes","group_by"`, 1))
+		m.create(strings.Replace(droppingLateRows(liveSpec), `"group_by"`, `"emit":"changes","group_by"`, 1))
 		row := func(k string, n, start int) string {
 			return fmt.Sprintf(`{"k":"%s","n":%d,"window_start":%d,"window_end":%d}`, k, n, start, start+10)
 		}

@@ -125,7 +125,7 @@ func TestEditOfMaxDelay(t *testing.T) {
 		rows = append(rows, countOf(now-4000, 2))
 		m.wantResults(rows...)
 
-		m.mustEdit(liveSpec) // the append times must not count as event times
+		m.mustEdit(droppingLateRows(liveSpec)) // the append times must not count as event times
 		querytest.Append(t, b, 0, recordsAt(now-4000, now-1000, now)...)
 		m.wantResults(append(rows, countOf(now-1000, 2))...)
 		if s := m.status("q"); s.Rows.Late != 2 {

@@ -232,9 +232,9 @@ func TestEditOfTheTopicsForRejectedRows(t *testing.T) {
 		for p := range int32(2) {
 			querytest.Append(s.t, s.bus, p, recordsAt(100)...)
 		}
-		s.create(liveSpec)
+		s.create(droppingLateRows(liveSpec))
 		reject(1)
-		s.mustEdit(strings.Replace(liveSpec, `"group_by"`, `"on_error":{"topic":"dead"},"late":{"topic":"late"},"group_by"`, 1))
+		s.mustEdit(strings.Replace(droppingLateRows(liveSpec), `"group_by"`, `"on_error":{"topic":"dead"},"late":{"topic":"late"},"group_by"`, 1))
 		reject(2)
 		for topic, want := range map[string]string{"dead": "bad2", "late": `"offset":4`} {
 			if got := querytest.Records(s.t, s.bus, topic, 0); len(got) != 1 || !strings.Contains(got[0], want) {

@@ -61,8 +61,8 @@ func TestEpochSecondsAreNoticed(t *testing.T) {
 	})
 }
 
-// TestOneTimeFromTheFuture: one event time in the future makes all later rows late, and the status says so. "max_ahead"
-// prevents that.
+// TestOneTimeFromTheFuture: one event time in the future makes later rows late only if "max_ahead" lets it, and the
+// status then says so.
 func TestOneTimeFromTheFuture(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -74,8 +74,8 @@ func TestOneTimeFromTheFuture(t *testing.T) {
 		m := startManager(t, b, "one")
 		defer m.stop()
 		spec := `{"name":"q","source":{"topic":"in","event_time":"at"},"window":{"tumbling":"1h"},"aggregate":{"n":"count()"}}`
-		m.create(spec)
-		m.create(strings.NewReplacer(`"q"`, `"b"`, `"at"}`, `"at","max_ahead":"1m"}`).Replace(spec))
+		m.create(strings.Replace(spec, `"at"}`, `"at","max_ahead":"500d","max_out_of_orderness":"0s"}`, 1))
+		m.create(strings.Replace(spec, `"q"`, `"b"`, 1))
 		if s := m.status("q"); s.Rows.Late != 1 || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "more than a day ahead of the log") {
 			t.Errorf("without a bound: %+v, %q", s.Rows, s.Warnings)
 		}

@@ -18,7 +18,7 @@ func TestHistory(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`})
 		m := startManager(t, b, "one")
 		created := time.Now().UnixMilli()
-		m.create(liveSpec)
+		m.create(droppingLateRows(liveSpec))
 		time.Sleep(10 * time.Minute)
 		list, err := m.Status.History("q")
 		if err != nil {

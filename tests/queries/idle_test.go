@@ -113,8 +113,8 @@ func TestIdleAdvance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1000,"k":"a"}`, `{"t":61000,"k":"b"}`}, nil)
 		m := startManager(t, b, "one")
-		m.create(`{"name":"q","source":{"topic":"in","event_time":"t","idle_timeout":"30s","idle_advance":true},"group_by":["k"],` +
-			`"window":{"session":"5m"},"aggregate":{"last":"max(t)"},"select":{"k":"k","last":"last"}}`)
+		m.create(`{"name":"q","source":{"topic":"in","event_time":"t","idle_timeout":"30s","idle_advance":true,` +
+			`"max_out_of_orderness":"0s"},"group_by":["k"],"window":{"session":"5m"},"aggregate":{"last":"max(t)"},"select":{"k":"k","last":"last"}}`)
 		pass(b, 30_000)
 		pass(b, 180_000)
 		m.wantResults()

@@ -128,7 +128,7 @@ func TestManagerRunsAndRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`})
 		m := startManager(t, b, "one")
-		m.create(liveSpec)
+		m.create(droppingLateRows(liveSpec))
 		m.wantResults()
 		s := m.status("q")
 		if s.State != "running" || s.Rows.In != 2 || len(s.Partitions) != 1 || s.Partitions[0].Offset != 2 ||

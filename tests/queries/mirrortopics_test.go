@@ -22,7 +22,7 @@ import (
 
 const (
 	mirrorName = "prod.t"
-	// kafkaEpochMs is a whole hour, far from the clock and the log time of the tests.
+	// kafkaEpochMs is a whole hour, a day before the clock and the log time of the tests.
 	kafkaEpochMs = 1_700_002_800_000
 	fetchPause   = 500 * time.Millisecond
 )
@@ -52,6 +52,7 @@ func withMirror(t *testing.T, partitions int32, test func(*mirrorScene)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := fakebus.New()
+		time.Sleep(time.Until(time.UnixMilli(kafkaEpochMs).Add(24 * time.Hour)))
 		b.SetTime(time.Now().UnixMilli())
 		s := &mirrorScene{down: map[int32]bool{}, state: source.Following, caughtUp: make(chan struct{})}
 		s.managed = startManager(t, b, "one", func(c *manage.ManagerConfig) {
@@ -155,7 +156,10 @@ func countsByMinute(source string) string {
 	return `{"name":"q","source":{` + source + `},"window":{"tumbling":"1m"},"aggregate":{"n":"count()"},"select":{"n":"n"}}`
 }
 
-const idleMirror = `"topic":"prod.t","idle_timeout":"5s"`
+const (
+	orderedMirror = `"topic":"prod.t","max_out_of_orderness":"0s"`
+	idleMirror    = orderedMirror + `,"idle_timeout":"5s"`
+)
 
 func TestMirrorHasKafkaTimestampsAsEventTimes(t *testing.T) {
 	t.Parallel()
@@ -175,7 +179,7 @@ func TestMirrorHasKafkaTimestampsAsEventTimes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withMirror(t, 1, func(s *mirrorScene) {
-				s.copy(0, 1, 55, 61, 200)
+				s.copy(0, 1, 55, 61, 260)
 				s.create(c.spec)
 				s.pass(time.Second)
 				s.wantCounts(c.want...)
@@ -213,7 +217,7 @@ func TestMirrorOutageIsNotSilence(t *testing.T) {
 		"direct":            {countsByMinute(idleMirror)},
 		"reader":            {writer(idleMirror), countsByMinute(`"query":"w"`)},
 		"sink":              {writer(idleMirror), countsByMinute(`"topic":"out","event_time":"at"`)},
-		"timeout of reader": {writer(`"topic":"prod.t"`), countsByMinute(`"topic":"out","event_time":"at","idle_timeout":"5s"`)},
+		"timeout of reader": {writer(orderedMirror), countsByMinute(`"topic":"out","event_time":"at","idle_timeout":"5s"`)},
 	} {
 		for _, frozen := range []bool{false, true} {
 			t.Run(fmt.Sprint(name, " frozen=", frozen), func(t *testing.T) {
@@ -259,7 +263,7 @@ func TestMirrorAdvancesByConfirmedTime(t *testing.T) {
 
 func TestMirrorWithSkewedBacklog(t *testing.T) {
 	withMirror(t, 64, func(s *mirrorScene) {
-		s.create(countsByMinute(`"topic":"prod.t","idle_timeout":"1s","idle_advance":true`))
+		s.create(countsByMinute(orderedMirror + `,"idle_timeout":"1s","idle_advance":true`))
 		for p := range int32(64) {
 			s.down[p] = true
 		}
@@ -360,7 +364,7 @@ func TestMirrorDeletesVersionsAtTheirTimestamps(t *testing.T) {
 		s.copy(0, 10)
 		s.check(s.bus.AppendBlock(mirrorName, 0, tombstone))
 		s.copy(0, 30, 100)
-		s.create(`{"name":"q","join":{"left":{"topic":"prod.t","event_time":"at + 15000"},` +
+		s.create(`{"name":"q","join":{"left":{` + orderedMirror + `,"event_time":"at + 15000"},` +
 			`"right":{"topic":"prod.t","table":{"ttl":"1h"}},"on":[["id","id"]]},"select":{"n":"right.s"}}`)
 		s.wantCounts(30)
 	})

@@ -112,13 +112,15 @@ func noRowsCases() map[string]noRowsCase {
 		"clock":          {spec: with(windows, clock), records: one(now), reason: "watermark", says: "no action is needed", follow: wait},
 		"no partition":   {spec: windows, records: [][]string{at(1, 20000), nil}, reason: "partition", says: "partition 1", follow: adding(`"idle_timeout"|:"5s"`, editQ)},
 		"slow partition": {spec: windows, records: [][]string{at(1), at(1, 20000)}, reason: "partition", says: "partition 0", follow: adding(`"idle_timeout"|:"5s"`, editQ)},
-		"seconds":        {spec: windows, records: one(1700000000, 1700000020), reason: "time_unit", follow: adding(`"event_time_unit": "s"`, rebuildQ)},
-		"newest first": {spec: windows, records: one(90000, 20000, 1), reason: "late", follow: func(m *managed, spec, advice string) {
-			adding(`"max_out_of_orderness"|:"90s"`, rebuildQ)(m, spec, advice)
+		"seconds":        {spec: with(windows, `"max_ahead":"36500d"`), records: one(1700000000, 1700000020), reason: "time_unit", follow: adding(`"event_time_unit": "s"`, rebuildQ)},
+		"newest first": {spec: droppingLateRows(windows), records: one(90000, 20000, 1), reason: "late", follow: func(m *managed, _, advice string) {
+			adding(`"max_out_of_orderness"|:"90s"`, rebuildQ)(m, windows, advice)
 			querytest.Append(m.t, m.bus, 0, at(100000)...) // it closes only the window of the oldest row
 		}},
-		"wrong clock": {spec: windows, records: one(2*now, 1, 400000), reason: "late", says: "future",
-			follow: adding(`"max_ahead": "5m"|,"max_out_of_orderness": "5m"`, rebuildQ)},
+		"wrong clock": {spec: droppingLateRows(with(windows, `"max_ahead":"36500d"`)), records: one(2*now, 1, 400000), reason: "late",
+			says: "future", follow: func(m *managed, _, advice string) {
+				adding(`"max_ahead": "5m"|,"max_out_of_orderness": "5m"`, rebuildQ)(m, windows, advice)
+			}},
 		"paused": {spec: plain, records: one(), reason: "paused", says: "POST /queries/q/resume",
 			before: func(m *managed) { m.must(m.Changes.Pause); querytest.Append(m.t, m.bus, 0, `{}`) },
 			follow: func(m *managed, _, _ string) { m.must(m.Changes.Resume) }},

@@ -40,7 +40,7 @@ func TestPackedArrays(t *testing.T) {
 		{"", parts + `"select":{"v":"int(p.n)"}`, "items{parts{n,},}", `1 null`, `{"n":"x","b":"Ag=="}`},
 		{"", items + `"distinct":{"by":["i.t"],"within":"1s"},"select":{"v":"len(i.parts)"}`, "items", `2 0`, ""},
 		{
-			`,"event_time":"i.t"`,
+			`,"event_time":"i.t","max_out_of_orderness":"0s"`,
 			items + `"window":{"tumbling":"1m"},"aggregate":{"v":"sum(len(items))"},"select":{"v":"v"}`,
 			"items{t,}", `2`, second,
 		},

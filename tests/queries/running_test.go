@@ -21,7 +21,7 @@ func TestRunningGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"b"}`, `{"t":3,"k":"a"}`}, []string{`{"t":5,"k":"a"}`})
 		m := kvManager(t, b, &fakebus.Spaces{}, "one")
-		m.create(runningSpec + `"ttl":10,"sink":{"kv":"ns","key":"k"}}`)
+		m.create(droppingLateRows(runningSpec) + `"ttl":10,"sink":{"kv":"ns","key":"k"}}`)
 		row := func(k string, n int) string { return fmt.Sprintf(`{"k":"%s","n":%d}`, k, n) }
 		now := func(k, want string) {
 			t.Helper()
@@ -79,7 +79,7 @@ func TestRunningGroupsEmitFinalRows(t *testing.T) {
 	t.Parallel()
 	rows := []string{`{"t":1,"k":"b"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`, `{"t":40,"k":"b"}`, `{"t":3,"k":"a"}`}
 	final := strings.Replace(runningSpec, `"emit":"changes",`, ``, 1)
-	final = strings.Replace(final, `"t"}`, `"t","until":"end"}`, 1)
+	final = strings.Replace(final, `"t"}`, `"t","until":"end","max_out_of_orderness":"0s"}`, 1)
 	got := runBounded(t, querytest.Bus(t, rows), final+`"ttl":10}`, engine.Options{})
 	querytest.WantRows(t, "results", got.Results, `{"k":"b","n":1}`, `{"k":"a","n":1}`, `{"k":"a","n":1}`, `{"k":"b","n":1}`)
 	if got.Rows.Late != 1 {

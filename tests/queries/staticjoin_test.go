@@ -68,7 +68,7 @@ func TestStaticJoinKeepsItsRows(t *testing.T) {
 		if err := m.bus.Append("file", 0, []byte(`{"k":1,"v":"later"}`)); err != nil {
 			t.Fatal(err)
 		}
-		querytest.Append(t, m.bus, 0, `{"k":1,"t":4000000000000}`, `{"k":0,"t":4000000000001}`)
+		querytest.Append(t, m.bus, 0, `{"k":1,"t":1800000000001}`, `{"k":0,"t":1800000000002}`)
 		m = startManager(t, m.bus, "two")
 		defer m.stop()
 		m.wantResults(`{"v":"new"}`, `{"v":"new"}`)

@@ -26,7 +26,7 @@ func TestJoinedVersions(t *testing.T) {
 	const key, envelope = `{"id":1}`, `,"envelope":"debezium"`
 	price := func(p string) string { return `{"id":1,"sku":"a","p":` + p + `}` }
 	at := func(p string, ms int) string { return fmt.Sprintf(`{"sku":"a","p":%s,"t":%d}`, p, ms) }
-	const timed = `,"event_time":"t"`
+	const timed = `,"event_time":"t","max_ahead":"1s"`
 	other := func(ms int) keyed { return rec("b", fmt.Sprintf(`{"sku":"b","t":%d}`, ms)) }
 	for _, c := range []versionsCase{
 		{"by key()", "key()", "", []keyed{rec("a", price("5")), rec("b", ""), rec("a", ""), rec("a", price("6"))}, "5 5 null 6", ""},

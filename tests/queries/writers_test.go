@@ -136,7 +136,7 @@ func TestChainOfRejectedRows(t *testing.T) {
 			b := querytest.Bus(t, []string{`{"t":99000}`, `{"t":21000}`, `{"t":1000}`, `{}`}, nil)
 			m := sinkManager(t, b, b.Sinks(), "one")
 			defer m.stop()
-			m.create(`{"name":"w",` + perSecond + `,"` + member + `":{"topic":"middle"}}`)
+			m.create(`{"name":"w",` + droppingLateRows(perSecond) + `,"` + member + `":{"topic":"middle"}}`)
 			m.create(`{"name":"q","source":{"topic":"middle"` + eventTime + `},"window":{"tumbling":"5s"},"aggregate":{"n":"count()"}}`)
 			b.SetTime(20_000)
 			querytest.Append(t, b, 0, `{}`)
@@ -185,7 +185,7 @@ func TestChainAfterARestart(t *testing.T) {
 		m := sinkManager(t, b, b.Sinks(), "one")
 		defer m.stop()
 		m.create(`{"name":"w",` + perSecond + toMiddle + `}`)
-		m.create(chainReader("window_start"))
+		m.create(strings.Replace(chainReader("window_start"), "{", `{"late":{"topic":"late"},`, 1))
 		for _, from := range []int{0, 10} {
 			sendSeconds(t, b, 0, from, from+10)
 			sendSeconds(t, b, 1, from, from+10)

@@ -93,7 +93,7 @@ func (s *mirrorScene) awaitStale(query string, stale bool) {
 }
 
 func mirrorCounts(options string) string {
-	return `"source":{"topic":"prod.t"` + options + `},"window":{"tumbling":"1m"},"aggregate":{"n":"count()"},` +
+	return `"source":{"topic":"prod.t","max_out_of_orderness":"0s"` + options + `},"window":{"tumbling":"1m"},"aggregate":{"n":"count()"},` +
 		`"select":{"n":"n"}`
 }
 

@@ -22,7 +22,8 @@ import (
 var kafkaQueries = map[string]string{
 	"forwarded": `"source":{"topic":"prod.orders"},"select":{"id":"id","customer":"customer"},
 		"sink":{"kafka":"prod","topic":"forwarded"}`,
-	"paid": `"join":{"on":[["id","id"]],"window":{"within":"1s"},"left":{"topic":"prod.orders"},"right":{"topic":"prod.payments"}},
+	"paid": `"join":{"on":[["id","id"]],"window":{"within":"1s"},
+		"left":{"topic":"prod.orders","max_out_of_orderness":"0s"},"right":{"topic":"prod.payments","max_out_of_orderness":"0s"}},
 		"select":{"id":"left.id","cents":"right.cents"},"sink":{"kafka":"prod","topic":"paid","key":"id","format":"avro"}`,
 	"totals": `"source":{"topic":"prod.orders"},"group_by":["customer"],"aggregate":{"orders":"count()"},"emit":"changes",
 		"max_state_bytes":10000000,"sink":{"kafka":"prod","topic":"totals","key":"customer"}`,

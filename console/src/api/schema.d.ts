@@ -2039,6 +2039,7 @@ export interface components {
             };
             created_ms: number;
             dead_letter_bytes: number;
+            drops_late_rows?: boolean;
             error?: string;
             joins?: {
                 step: string;

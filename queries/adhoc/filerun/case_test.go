@@ -39,7 +39,7 @@ func runCases(t *testing.T, update bool, inputs map[string]string, paths ...stri
 }
 
 const (
-	countSpec = `{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":10},"aggregate":{"n":"count(v + 0)"}}`
+	countSpec = `{"name":"q","source":{"topic":"in","event_time":"t","max_out_of_orderness":"0s"},"window":{"tumbling":10},"aggregate":{"n":"count(v + 0)"}}`
 	events    = `{"t":1,"v":1}` + "\n" + `{"t":12,"v":1}` + "\n" + `{"t":3,"v":1}` + "\n" + `{"t":25,"v":"x"}` + "\n" + `{"t":27,"v":5}` + "\n"
 	counted   = `{"n":1,"window_start":0,"window_end":10}` + "\n" + `{"n":1,"window_start":10,"window_end":20}` + "\n" +
 		`{"n":1,"window_start":20,"window_end":30}` + "\n"

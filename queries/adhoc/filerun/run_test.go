@@ -144,6 +144,27 @@ func TestRunAgainstLog(t *testing.T) {
 	}
 }
 
+// TestRowsOfFilesAreLateOnlyWithConsent: without a stated delay, the order of the lines does not matter.
+func TestRowsOfFilesAreLateOnlyWithConsent(t *testing.T) {
+	t.Parallel()
+	const windows = `,"window":{"tumbling":10},"aggregate":{"n":"count()"}`
+	const table = `"sql":"SELECT count(*) AS n FROM tumble(\"in\", t, '10ms') GROUP BY window_start",` +
+		`"tables":{"in":{"columns":{"t":"bigint"},"event_time":"t"`
+	for members, late := range map[string]int64{
+		`"source":{"topic":"in","event_time":"t"}` + windows:                             0,
+		`"source":{"topic":"in","event_time":"t"},"distinct":{"by":["t"],"within":"1s"}`: 0,
+		table + `}}`:                             0,
+		table + `,"max_out_of_orderness":"0s"}}`: 1,
+		`"source":{"topic":"in","event_time":"t","max_out_of_orderness":"0s"}` + windows: 1,
+		`"source":{"topic":"in","event_time":"t"},"allowed_lateness":"0s"` + windows:     1,
+	} {
+		got, err := runOver(t.Context(), `{"name":"q",`+members+"}", 1, input("in", `{"t":9}`+"\n"+`{"t":10}`+"\n"+`{"t":8}`))
+		if err != nil || got.counts.Late != late || got.counts.Used != 3-late {
+			t.Errorf("%s: %+v, %v", members, got.counts, err)
+		}
+	}
+}
+
 const plain = `{"name":"q","source":{"topic":"in"}}`
 
 func TestRunRefuses(t *testing.T) {

@@ -42,6 +42,10 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 		return theirs, true
 	}
 	newest := int64(highest.Plus(source.WatermarkDelay()))
+	ahead := slices.IndexFunc(p.Partitions, func(part Partition) bool {
+		return part.Ahead && part.Source.MaxAhead == 0 && !part.Source.FollowsLogTime() && !part.Source.Apart &&
+			part.Watermark <= slowest.Watermark
+	})
 	switch {
 	case p.Rows.Late > 0 && p.wrongClock() != nil:
 		return p.late(), true
@@ -53,6 +57,8 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 		w = *slowest.Transaction
 	case source.FollowsLogTime():
 		w = p.logTimeWait(source)
+	case ahead >= 0:
+		w = p.aheadWait(&p.Partitions[ahead])
 	case source.IdleTimeout > 0 && !source.IdleAdvance && slices.ContainsFunc(p.Plan.Sources, followsLogTime):
 		w = p.needsIdleAdvance(source.Topic)
 	case slowest.Guided || slowest.Watermark == dataflow.MinTime ||
@@ -102,6 +108,15 @@ func (p *Progress) logTimeWait(source *plan.Source) Wait {
 		end = "the time at which a match is certain"
 	}
 	return Wait{noRowsWatermark, "rows wait for the clock to pass " + end, advice}
+}
+
+// aheadWait explains that event times in the future do not move the watermark of a partition.
+func (p *Progress) aheadWait(part *Partition) Wait {
+	topic := part.Source.Topic
+	return Wait{noRowsAhead, fmt.Sprintf("the last record in partition %d of topic %q has an event time in the future, "+
+		"and a record moves the watermark at most to the time at which it was stored", part.Number, topic),
+		"correct the producer's clock or time zone; if such times are right, " +
+			p.AddToSource(topic, advice.Set("max_ahead", "36500d"))}
 }
 
 func followsLogTime(s plan.Source) bool { return s.FollowsLogTime() }

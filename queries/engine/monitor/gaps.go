@@ -9,8 +9,8 @@ import (
 	"leat/queries/spec"
 )
 
-// GapWait describes a gap that has held the watermark of "max_delay" in a topic for long. Like OldestHold, it stops at
-// a partition that cannot be read.
+// GapWait describes a gap that has held "max_delay" or now() in a topic for long. Like OldestHold, it stops at a
+// partition that cannot be read.
 func GapWait(topics bus.TopicReader, name string, now time.Time) (w Wait, found bool) {
 	topic, _ := topics.Topic(name)
 	for p := range topic.Partitions {

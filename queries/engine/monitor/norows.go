@@ -29,6 +29,7 @@ const (
 	noRowsNoMatch   = "no_match"     // no rows fit a pattern, or its matches wait for the watermark
 	noRowsLate      = "late"         // most rows were late, or a wrong clock makes new ones late
 	noRowsTimeUnit  = "time_unit"    // event times seem to be seconds, and are read as milliseconds
+	noRowsAhead     = "future"       // event times in the future do not move the watermark
 	noRowsWatermark = "watermark"    // rows wait for a newer record
 	noRowsEmit      = "emit"         // "emit" keeps the rows of groups back
 	noRowsDue       = "now"          // rows wait for now() to pass
@@ -86,6 +87,7 @@ type Partition struct {
 	Watermark  dataflow.Time // MinTime before the first event time
 	Idle       bool
 	Guided     bool // see activity.Hold
+	Ahead      bool // its last record has not moved the watermark all the way, because it was ahead of its append time
 
 	Transaction *Wait // set if an open transaction withholds its next records
 }

@@ -138,6 +138,7 @@ func (c *compiler) compileWith(
 	if err := authz.CheckNewSpec(ctx, body, c.kinds); err != nil {
 		return nil, nil, nil, err
 	}
+	names.DropsLateRows = c.dropsLateRows(body)
 	p, w, problems := names.Compile(ctx, body)
 	if len(problems) > 0 {
 		return nil, nil, nil, problems.Fault()
@@ -152,11 +153,30 @@ func (c *compiler) compileWith(
 	return p, compact.Bytes(), w, nil
 }
 
+// dropsLateRows returns plan.Semantics.DropsLateRows for the spec in body. A query keeps it as long as it has its spec.
+func (c *compiler) dropsLateRows(body []byte) bool {
+	q := c.namedBy(body)
+	return q != nil && q.Semantics().DropsLateRows && spec.Differences(spec.Reworded(q.Spec, body), body) == nil
+}
+
+// namedBy returns the query that has the name of a spec, or nil.
+func (c *compiler) namedBy(body []byte) *catalogue.Query {
+	reader, root := spec.NewReader(usertext.PlainJSON(body))
+	if reader.Found() > 0 || root.Member("name") == nil {
+		return nil
+	}
+	q, _ := c.catalogue.Find(root.Member("name").Value.Str) // callers report a catalogue that cannot be read
+	return q
+}
+
 // versionOf returns the catalogue.Version to store for a spec. text is the compacted spec, and p is its plan. The
 // caller sets ID, Text, Shard and Formats.
 func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v catalogue.Version, err error) {
 	if err := c.requireLiveFrom(ctx, p.HasLiveFrom()); err != nil {
 		return v, err
+	}
+	if problems := c.newNames(ctx).CheckLateRows(ctx, p); len(problems) > 0 {
+		return v, problems.Fault()
 	}
 	for _, to := range p.Sinks {
 		for _, f := range to.Features {

@@ -151,5 +151,12 @@ func (s *Service) Validate(ctx context.Context, body []byte) (spec.Warnings, err
 
 // CompileSpec plans the spec of a new query. It stores nothing.
 func (s *Service) CompileSpec(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, spec.Problems) {
-	return s.compiler.newNames(ctx).Compile(ctx, body)
+	names := s.compiler.newNames(ctx)
+	p, warnings, problems := names.Compile(ctx, body)
+	if p != nil && s.compiler.namedBy(body) == nil { // an existing query may be edited without reading its records again
+		if problems = names.CheckLateRows(ctx, p); len(problems) > 0 {
+			return nil, nil, problems
+		}
+	}
+	return p, warnings, problems
 }

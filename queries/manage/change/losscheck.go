@@ -15,8 +15,10 @@ import (
 	"leat/queries/plan"
 	"leat/queries/relation"
 	"leat/queries/results/sweep"
+	"leat/queries/spec"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
+	"leat/queries/stored/storedfailure"
 )
 
 // lossCheck finds the losses of a handover that its request cannot know: records that the new version leaves out and
@@ -149,9 +151,13 @@ func (c *lossCheck) compare(
 	if err != nil || !hasHistory && len(c.plan.StatefulNodes()) == 0 {
 		return "", err == nil, err
 	}
-	var isNeeded func(*reject) bool
+	var inReach func(*reject) bool
 	if !hasHistory && q.Rebuild.Handover.SameTime {
-		isNeeded = c.reachOfJoins(old)
+		inReach = c.reachOfJoins(old)
+	}
+	isNeeded := inReach
+	if failed, _ := storedfailure.Load(c.losses.Docs, q, old.Generation); failed.Late {
+		isNeeded = func(r *reject) bool { return hasRead(q, old, r) && (inReach == nil || inReach(r)) }
 	}
 	// A reader's records have other offsets in the results of the new writer.
 	if caughtUp = c.isReader; !caughtUp {
@@ -163,9 +169,20 @@ func (c *lossCheck) compare(
 	case c.rejects.hasFurther():
 		return fmt.Sprintf("the new spec leaves out %s, and the old spec has not", c.rejects.example), caughtUp, nil
 	case caughtUp && isLast:
-		return c.compareCounters(q, &old.Rows, &own.Rows, isNeeded == nil), true, nil
+		return c.compareCounters(q, &old.Rows, &own.Rows, inReach == nil), true, nil
 	}
 	return "", caughtUp, nil
+}
+
+// hasRead reports whether q has read the record of r at the checkpoint saved. A version that replaces q after a late
+// row reads further, see engine.Predecessor.FailedAtLateRow.
+func hasRead(q *catalogue.Query, saved *checkpoint.Checkpoint, r *reject) bool {
+	i := slices.IndexFunc(q.Parsed.Topics(), func(s *spec.Source) bool { return s.Topic == r.Topic })
+	if i < 0 || i >= len(saved.Sources) || r.Offset == nil || r.Partition == nil {
+		return true
+	}
+	read := saved.Sources[i].Partitions
+	return int(*r.Partition) < len(read) && log.Offset(*r.Offset) < read[*r.Partition].Offset
 }
 
 // reachOfJoins returns a function that reports whether the state at the checkpoint old may need a row, or nil if it

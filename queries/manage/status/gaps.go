@@ -6,7 +6,7 @@ import (
 	"leat/queries/stored/catalogue"
 )
 
-// gapWait describes a long gap in log time that holds the watermark of q, or of an upstream query.
+// gapWait describes a long gap in log time that holds the watermark or now() of q, or of an upstream query.
 func (sr *Reader) gapWait(q *catalogue.Query, s *Status) (w monitor.Wait, found bool) {
 	if s.State != runner.StateRunning {
 		return w, false
@@ -24,7 +24,7 @@ func (sr *Reader) gapWait(q *catalogue.Query, s *Status) (w monitor.Wait, found 
 				if writer, err := sr.catalogue.Find(source.Writer.Name); err == nil { // its own status has the error
 					todo = append(todo, writer)
 				}
-			case source.MaxDelay > 0 && !source.UntilEnd:
+			case (source.MaxDelay > 0 || q.Parsed.Timed()) && !source.UntilEnd:
 				if w, found = monitor.GapWait(sr.topics, source.Topic, sr.node.Clock.Now()); found {
 					return w, true
 				}

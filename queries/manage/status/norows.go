@@ -35,9 +35,9 @@ func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 		return new(monitor.FailedWait(monitor.SubjectOf(q), s.Error))
 	case s.State == runner.StatePaused:
 		return new(monitor.PausedWait(name))
-	// Report why the results are held back. If the query has no results yet and is blocked by an idle partition, leave the
-	// explanation to monitor.NoRows, below.
-	case held >= 0 && (s.Rows.Out > 0 || !s.Waiting[held].IsForPartition()):
+	// Report why the results are held back. If a partition blocks a query that has no results yet, or times in the future,
+	// leave the explanation to monitor.NoRows, below.
+	case held >= 0 && (s.Rows.Out > 0 && !slices.ContainsFunc(s.Partitions, isAhead) || !s.Waiting[held].IsForPartition()):
 		return &s.Waiting[held]
 	}
 	ctx = readscope.WithLocalMetadata(ctx) // reading an empty view must not wait for a raft quorum
@@ -77,6 +77,8 @@ func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 	return new(monitor.NoRows(p))
 }
 
+func isAhead(p PartitionStatus) bool { return p.ahead }
+
 // writerRemedy returns advice for a user whose query waits for the watermarks of upstream queries. For each upstream
 // query of the given plan, it says how to keep idle partitions from holding back the watermark.
 func (sr *Reader) writerRemedy(ctx context.Context, names plan.Names, reader *plan.Plan) string {
@@ -109,7 +111,7 @@ func sourcePartitions(compiled *plan.Plan, all []PartitionStatus) (list []monito
 			break
 		}
 		part := monitor.Partition{Source: &compiled.Sources[source], Number: p.Partition, Offset: p.Offset, Lag: p.Lag,
-			LagMs: p.LagMs, Watermark: dataflow.MinTime, Idle: p.Idle, Guided: p.guided}
+			LagMs: p.LagMs, Watermark: dataflow.MinTime, Idle: p.Idle, Guided: p.guided, Ahead: p.ahead}
 		part.Transaction = blockingTxn{topic: p.Topic, Hold: p.HeldBy}.wait()
 		if p.Watermark != nil {
 			part.Watermark = dataflow.Time(*p.Watermark)

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -151,15 +152,16 @@ func (r *progressReader) partitions(
 	for i := range min(len(sources), len(saved.Sources)) {
 		topic := sources[i].Topic
 		described, _ := r.topics.Topic(topic)
+		delay := cmp.Or(saved.Sources[i].Delay, &spec.Delay{Ms: sources[i].WatermarkDelay()})
 		for number, p := range saved.Sources[i].Partitions {
 			s := PartitionStatus{Topic: topic, Source: described.Source(), Partition: int32(number), Offset: int64(p.Offset)}
 			if w := sources[i].Writer; w != nil {
 				s.Query = w.Name
 			}
 			r.addLag(&s, p, withAges)
-			s.guided, s.FollowsLogTime = p.Guided, saved.Sources[i].LogTime
+			s.guided, s.ahead, s.FollowsLogTime = p.Guided, p.AheadSince != nil, saved.Sources[i].LogTime
 			s.Idle = p.Idle != nil && p.Idle.Offset == p.Offset && s.Lag == 0 && s.HeldBy == nil
-			watermark := p.Watermark(sources[i].WatermarkDelay())
+			watermark := p.Watermark(delay.Ms)
 			w := int64(watermark)
 			if watermark != dataflow.MinTime && !sources[i].Static {
 				s.Watermark = &w

@@ -74,6 +74,9 @@ type Status struct {
 	// Changes is true if a result may replace or delete an earlier one. For example, it is true if Table is set, or if the
 	// spec has "emit": "changes".
 	Changes bool `json:"changes,omitempty"`
+	// DropsLateRows is true if the query leaves out late rows although its spec states no delay, because it was created
+	// when that was the default.
+	DropsLateRows bool `json:"drops_late_rows,omitempty"`
 	// Text is the spec as the user wrote it. It is absent if the spec had neither comments nor line breaks. List always
 	// omits it.
 	Text string `json:"text,omitempty"`
@@ -147,6 +150,7 @@ type PartitionStatus struct {
 	HeldBy *bus.Hold `json:"held_by,omitempty"`
 
 	guided bool // true if only idle markers advance the watermark; see checkpoint.PartitionProgress.Guided
+	ahead  bool // the event time of the last record was ahead of its append time
 	// lagUnknown is true if Lag or LagMs has not been measured, and so may be too low.
 	lagUnknown bool
 }
@@ -275,6 +279,7 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 	}
 	if q.Unreadable == nil {
 		s.Touched, s.SQL = authz.TouchedByQuery(q), sqlStatus(q.Parsed)
+		s.DropsLateRows = q.Semantics().DropsLateRows && sr.lacksDelay(q)
 	}
 	r := sr.config.Runner.Find(q.ID)
 	if r != nil {
@@ -331,6 +336,15 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 		s.Warnings = append(slices.Clip(s.Warnings), sr.typeWarnings(q, &s)...)
 	}
 	return s, err
+}
+
+// lacksDelay reports whether rows of q may be late in a source for which its spec states no delay.
+func (sr *Reader) lacksDelay(q *catalogue.Query) bool {
+	return q.Parsed.Late == nil && q.Parsed.MayCombineRows() &&
+		slices.ContainsFunc(q.Parsed.Topics(), func(s *spec.Source) bool {
+			topic, _ := sr.topics.Topic(s.Topic)
+			return !s.StatesDelay && s.Table == nil && (s.EventTime != nil || topic.Mirrored || s.Writer != nil)
+		})
 }
 
 // addStoredWarnings adds the warnings that follow from the catalogue entry of q.

@@ -96,6 +96,15 @@ func (c *collection) read(p int32, from log.Offset, maxBytes, most int) (next lo
 	return from
 }
 
+// readUpTo is like read, but reads as often as it takes, up to the offset end.
+func (c *collection) readUpTo(p int32, from, end log.Offset, most int) (next log.Offset) {
+	most += len(c.taken)
+	for before := log.Offset(-1); before < from && from < end && len(c.taken) < most && !c.full; {
+		before, from = from, c.read(p, from, maxBytes/4, most-len(c.taken))
+	}
+	return from
+}
+
 // hasRoom reserves the memory for another record of a sample that may end early.
 func (c *collection) hasRoom(size int) bool {
 	if len(c.taken) == 0 {

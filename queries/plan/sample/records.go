@@ -3,6 +3,7 @@ package sample
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 
 	"leat/internal/fault"
@@ -126,6 +127,37 @@ func (n Reader) Outer(name string) []log.Record {
 		c.read(p, last, 1, first)
 	}
 	return c.taken
+}
+
+// InOrder yields records of each partition in the order of their offsets: the first ones and, with withLast, the last
+// ones. All of them would be read by a query that begins now at start. It does not wait for the object store.
+func (n Reader) InOrder(name string, start spec.Start, withLast bool) iter.Seq2[int32, []log.Record] {
+	const records = 2000 // at each end of the topic
+	return func(yield func(int32, []log.Record) bool) {
+		topic, _ := n.topics.Topic(name)
+		for p := int32(0); p < topic.Partitions && start.Kind != spec.StartLatest; p++ {
+			part, err := n.topics.Partition(name, p)
+			if err != nil || part.Next == part.First {
+				continue
+			}
+			c, each := collection{Reader: n, topic: name}, max(records/int(topic.Partitions), 20)
+			next := max(part.First, start.Offsets[p])
+			if !withLast && (start.Kind == spec.StartTimestamp || next < part.Local) {
+				continue // its first records are not at hand
+			}
+			part.First, next = max(part.First, part.Local), max(next, part.Local)
+			next = c.readUpTo(p, next, part.Next, each)
+			if last, err := output.StartOfLast(n.records, name, part, part.Next, int64(each)); err == nil && withLast {
+				c.readUpTo(p, max(next, last), part.Next, each)
+			}
+			isSkipped := func(r log.Record) bool {
+				return start.Kind == spec.StartTimestamp && min(r.TimeMs, r.TimestampMs()) < start.Timestamp
+			}
+			if !yield(p, slices.DeleteFunc(c.taken, isSkipped)) {
+				return
+			}
+		}
+	}
 }
 
 // Kept are the records that a partition still has.

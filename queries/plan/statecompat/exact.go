@@ -52,6 +52,7 @@ func exactnessOf(old, next *Plan, e spec.Edit) exactness {
 	case spec.PaceEdit:
 		isExact = slices.EqualFunc(old.Sources, next.Sources, waitsNoLonger)
 	case spec.DelayEdit:
+		isExact = slices.EqualFunc(old.Sources, next.Sources, onlyStatesDelay)
 	case spec.SourceFilterEdit, spec.OtherEdit:
 		isExact = slices.Contains(settings, e.Member) || next.followsFromState(old)
 	}
@@ -77,6 +78,12 @@ func exactnessOfAnyEdit(old, next *Plan) exactness {
 func waitsNoLonger(old, next *sourcebind.Source) bool {
 	return old.MaxAhead == next.MaxAhead && (!old.IdleAdvance || next.IdleAdvance) &&
 		(old.IdleTimeout == 0 || next.IdleTimeout != 0 && next.IdleTimeout <= old.IdleTimeout)
+}
+
+// onlyStatesDelay reports whether next differs from old at most by stating the delay that old has had by default.
+func onlyStatesDelay(old, next *sourcebind.Source) bool {
+	return old.WatermarkDelay() == next.WatermarkDelay() && old.MaxDelay == next.MaxDelay &&
+		old.LiveFrom == next.LiveFrom && (next.StatesDelay || !old.StatesDelay)
 }
 
 // followsFromState reports whether p would have built the state of old, and either gives the same rows, or writes all

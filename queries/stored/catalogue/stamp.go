@@ -24,6 +24,8 @@ type Stamp struct {
 	PlainProtobuf bool                          `json:"plain_protobuf,omitempty"`
 	// LooseKeysBefore is the time at which a version of release 0.6 or earlier has been continued with its tables.
 	LooseKeysBefore int64 `json:"loose_keys_before,omitempty"`
+	// DropsLateRows is plan.Semantics.DropsLateRows. It is implied before lateRowsRevision.
+	DropsLateRows bool `json:"drops_late_rows,omitempty"`
 	Markers
 }
 
@@ -46,6 +48,9 @@ const (
 	lastPlanner          = 5
 )
 
+// lateRowsRevision is the first plan.Revision in which a late row needs consent.
+const lateRowsRevision = 2
+
 // StampOf returns the stamp of a version that starts with empty state and the plan p.
 func StampOf(ctx context.Context, p *plan.Plan) (Stamp, error) {
 	s, err := p.Semantics(ctx)
@@ -56,7 +61,7 @@ func StampOf(ctx context.Context, p *plan.Plan) (Stamp, error) {
 func NewStamp(s plan.Semantics) Stamp {
 	return Stamp{
 		PlanRevision: plan.Revision, Choices: s.Choices, KeySchemas: s.KeySchemas, KeySubjects: s.KeySubjects,
-		PlainProtobuf: s.PlainProtobuf, LooseKeysBefore: s.LooseKeysBefore,
+		PlainProtobuf: s.PlainProtobuf, LooseKeysBefore: s.LooseKeysBefore, DropsLateRows: s.DropsLateRows,
 		Markers: Markers{
 			Sessions: 1, Release: "0.4", PushesFilters: !s.Choices.KeepsFilters, ExactKeys: true,
 			ArrivalJoins: !s.Choices.OrderedJoins, DecodedRecords: true,
@@ -88,6 +93,7 @@ func (v *Version) decodeStamp() (d decodedStamp) {
 	d.revision, d.semantics = v.PlanRevision, plan.Semantics{
 		Choices: v.Choices, KeySchemas: append([]string{}, v.KeySchemas...), KeySubjects: v.KeySubjects,
 		PlainProtobuf: v.PlainProtobuf, LooseKeysBefore: v.LooseKeysBefore,
+		DropsLateRows: v.DropsLateRows || v.PlanRevision < lateRowsRevision,
 	}
 	if d.revision > 0 {
 		return d

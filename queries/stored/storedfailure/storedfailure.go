@@ -16,6 +16,8 @@ type Record struct {
 	// Deleted is true if the query failed because input records were deleted before it read them. When the query is
 	// resumed, it skips the missing records.
 	Deleted bool `json:"deleted,omitempty"`
+	// Late is true if the query failed at a late row.
+	Late bool `json:"late,omitempty"`
 	// Resumes is the number of times that the query had been resumed or edited before the failure.
 	Resumes uint64 `json:"resumes,omitempty"`
 }
@@ -24,7 +26,7 @@ func Key(id string) string { return "failed/" + id }
 
 // Load returns the stored failure of version q, or the zero Record if there is none. generation is the job start
 // counter in q's checkpoint; a failure from an earlier start is ignored.
-func Load(docs bus.Documents, q *catalogue.Query, generation uint64) (Record, error) {
+func Load(docs bus.DocReader, q *catalogue.Query, generation uint64) (Record, error) {
 	doc, err := docs.Doc(q.Shard, Key(q.ID))
 	if err != nil || doc.Version == 0 {
 		return Record{}, err

@@ -65,6 +65,7 @@ type rejectedRow struct {
 	source, row      int
 	offset           log.Offset // offset of the input record; 0 for a grouped or joined row
 	late             bool
+	behindMs         int64  // how far a late row is behind its watermark
 	operator, reason string // the operator that failed and its error message; empty for a late row
 	grouped          bool   // see DeadLetter
 	from, to         int    // the encoded row is Buffer.encoded[from:to]
@@ -163,6 +164,19 @@ func (o *Buffer) DeadLetters(yield func(DeadLetter) bool) {
 		}
 	}
 }
+
+// FirstLateRow returns the offset of the first late row since Begin, and how far it is behind its watermark.
+func (o *Buffer) FirstLateRow() (offset log.Offset, behindMs int64, found bool) {
+	for i := range o.rejects {
+		if r := &o.rejects[i]; r.late && (!found || r.offset < offset) {
+			offset, behindMs, found = r.offset, r.behindMs, true
+		}
+	}
+	return offset, behindMs, found
+}
+
+// HasLateWindows reports whether a row has missed some of its windows since Begin.
+func (o *Buffer) HasLateWindows() bool { return o.pending.LateWindows > 0 }
 
 // ResultBlock returns the results in the buffer. The caller must not change them.
 func (o *Buffer) ResultBlock() log.Block { return o.results }
@@ -384,7 +398,8 @@ func (o *Buffer) LateWindows(windows int64) { o.pending.LateWindows += windows }
 func (o *Buffer) Late(b *dataflow.Batch, row int, start, end dataflow.Time) {
 	o.pending.Late++
 	o.rejectBytes += rejectOverhead + len(b.Value(row))*4/3
-	o.reject(b, rejectedRow{row: row, late: true}, o.encoder.late(b, row, o.origins[o.timer.step], start, end))
+	late := rejectedRow{row: row, late: true, behindMs: int64(b.Watermarks[row] - b.Times[row])}
+	o.reject(b, late, o.encoder.late(b, row, o.origins[o.timer.step], start, end))
 }
 
 // Dead implements dataflow.Sink.

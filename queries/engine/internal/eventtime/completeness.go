@@ -111,6 +111,10 @@ func (e *timeSourceFactory) open(sources []plan.Source) (list timeSources) {
 			list = append(list, &mirrorTime{
 				topics: e.topics, mirrors: e.mirrors, clock: e.clock, topic: s.Topic, bounded: s.UntilEnd,
 			})
+		case s.Writer == nil && !s.UntilEnd:
+			own.excused = new(*s)
+			own.excused.LiveFrom = 0 // only outages hold now() back
+			list = append(list, &own)
 		case s.Writer == nil || e.writers == nil:
 			list = append(list, &own)
 		default:
@@ -142,7 +146,7 @@ type topicTime struct {
 	topics  bus.Topics
 	topic   string
 	bounded bool // true if the job stops at fixed offsets, and so ignores newly added partitions
-	// excused is the source in whose gaps time stands still, as it does for "max_delay"; nil if it never does.
+	// excused is the source in whose gaps time stands still, as it does for "max_delay" and now(); nil if it never does.
 	excused *plan.Source
 	buf     []byte
 }

@@ -21,6 +21,9 @@ func WithDelaysOf(p *plan.Plan, saved []checkpoint.SourceProgress) []checkpoint.
 		if s.Delay == nil && i < len(p.FirstDelays) {
 			s.Delay = &p.FirstDelays[i]
 		}
+		if s.Delay == nil && p.Sources[i].NeedsDelay && delay.Ms > 0 { // the spec alone does not tell this default
+			s.Delay = &delay
+		}
 		if s.Delay == nil || *s.Delay == delay {
 			continue
 		}

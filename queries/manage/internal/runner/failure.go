@@ -6,6 +6,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/engine"
 	"leat/queries/node/supervisor"
 	"leat/queries/output"
 	"leat/queries/stored/checkpoint"
@@ -24,6 +25,7 @@ func (u *Runner) recordFailure(r *Run, err error) {
 			return
 		}
 		record := storedfailure.Record{Generation: generation, Error: text, Deleted: deleted, Resumes: r.query.Resumes}
+		record.Late = fault.CodeOf(err) == engine.CodeLateRow
 		_, err := u.docs.Transact(r.Context(), bus.Txn{
 			Shard: r.query.Shard, Puts: []bus.Doc{{Key: storedfailure.Key(r.query.ID), Value: bus.EncodeDoc(record)}},
 			Frees: true, // readers have to learn of the failure on a full disk too

@@ -216,6 +216,10 @@ func (u *Runner) describePredecessor(v *catalogue.Query, h *handover) (*engine.P
 			}
 			return nil
 		},
+		FailedAtLateRow: func(generation uint64) (bool, error) {
+			failed, err := storedfailure.Load(u.docs, versions[at-1], generation)
+			return failed.Late, err
+		},
 		IsHalting: h.predecessorHalts.Load,
 		Reached: func(p engine.Pass) {
 			h.lastPass.Store(&p)

@@ -6,8 +6,7 @@ import (
 )
 
 // Gaps returns the spans of log time in which "max_delay" holds the watermark of a partition: the outages of its shard,
-// and all time before "live_from". That gap begins at MinTime, so no record in it is late. The source must have a
-// MaxDelay.
+// and all time before "live_from". That gap begins at MinTime, so no record in it is late.
 func (s *Source) Gaps(topics bus.TopicReader, partition int32) (bus.Gaps, error) {
 	outages, err := topics.Gaps(s.Topic, partition)
 	if err != nil || s.LiveFrom == 0 {

@@ -47,10 +47,11 @@ type Source struct {
 	MaxDelay          int64           // if not 0, the watermark is the append time minus this delay
 	LiveFrom          int64           // with MaxDelay: there is no watermark before this append time; see Gaps
 	MaxOutOfOrderness int64
-	// MaxAhead is how far a record's event time may exceed its append time and still advance the watermark. 0 means no
-	// limit.
+	// MaxAhead is how far a record's event time may exceed its append time and still advance the watermark. 0 selects the
+	// default of operators.EventTime.
 	MaxAhead           int64
 	AllowedLateness    int64
+	StatesDelay        bool     // see spec.Source
 	IdleTimeout        int64    // how long a partition may get no records before it counts as idle; 0 means forever
 	IdleAdvance        bool     // event time advances with the clock while all partitions are idle
 	ReplacedByMaxDelay []string // the options of this source that cannot be combined with "max_delay"
@@ -77,6 +78,7 @@ func Unbound(s *spec.Source) Source {
 		AllowedLateness: s.LatenessMs, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
 		LiveFrom: s.LiveFrom, Static: s.Static, Described: s.Described, ByPrimaryKey: hasPrimaryKey(s),
 		NamesKey: s.Table != nil && s.Table.Key != nil, ReplacedByMaxDelay: spec.ReplacedByMaxDelay(s.At),
+		StatesDelay: s.StatesDelay,
 	}
 }
 

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	epoch = 1_700_000_000_000 // the first event time, in milliseconds
+	epoch  = 1_700_000_000_000 // the first event time, in milliseconds
+	yearMs = 365 * 86_400_000
 	// disorderSeconds is the max_out_of_orderness of both sides, so the joins hold the events of that time.
 	disorderSeconds = 60
 	eventsPerSecond = 3 // in each partition
@@ -78,7 +79,7 @@ func (in *input) add(seconds int64) {
 
 // close queues events that release all earlier ones, and that stay in the state themselves.
 func (in *input) close() {
-	in.addToEachPartition(func(*side) []byte { return event{at: 2 * epoch}.appendLine(nil, nil) })
+	in.addToEachPartition(func(*side) []byte { return event{at: epoch + yearMs}.appendLine(nil, nil) })
 }
 
 func (in *input) addToEachPartition(lines func(*side) []byte) {

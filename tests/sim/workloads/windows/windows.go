@@ -87,7 +87,7 @@ func (in *input) add() {
 // close queues events that release all earlier ones, and that stay in the state themselves.
 func (in *input) close() {
 	for i, topic := range []string{clicksTopic, visitsTopic} {
-		in.Add(simquery.Batch{Topic: topic, Lines: event{user: i, at: 2 * epoch}.appendLine(nil)})
+		in.Add(simquery.Batch{Topic: topic, Lines: event{user: i, at: in.now + time.Hour.Milliseconds()}.appendLine(nil)})
 	}
 }
 
