@@ -18,7 +18,8 @@ func TestDecode(t *testing.T) {
 			{firstFrame + orderInAvro, orderInAvro, `"value":` + orderRow + `,"key":` + orderRow},
 			{"007", "\x00\x00\x00\x00\x02\x02\x02\x08\n", `"value":{"cents":10},"key":"007"`},
 			{"k", "", `"value":null,"deleted":true,"key":"k"`},
-			{"", orderRow, `"value":null,"reason":"not valid Avro`},
+			{"", orderRow, `"value":` + orderRow},
+			{"", orderRow + "}", `"value":null,"reason":"not valid Avro`},
 			{"", "\x00\x00\x00\x00\x09\xff", `id 9, which is not registered","value_b64":"AAAAAAn/"`},
 		},
 		"other": {

@@ -32,7 +32,7 @@ func TestMixedVersions(t *testing.T) {
 			"\x00\x00\x00\x00\x01\x02", querytest.Avro(t, v2, eventV2, `{"t":12,"k":"a","v":300,"old":"y"}`),
 		},
 		[]string{
-			querytest.Avro(t, 0, eventV3, `{"t":3,"k":"a","v":4000}`), `{"t":4}`, querytest.Avro(t, v2, eventV2, `{"t":13,"k":"a","v":50000,"old":"y","extra":"z"}`),
+			querytest.Avro(t, 0, eventV3, `{"t":3,"k":"a","v":4000}`), `{"t":4]`, querytest.Avro(t, v2, eventV2, `{"t":13,"k":"a","v":50000,"old":"y","extra":"z"}`),
 		})
 	names.Topics = b
 	plan, _, problems := names.Compile(t.Context(), []byte(countSpec))
@@ -48,7 +48,7 @@ func TestMixedVersions(t *testing.T) {
 		`{"k":"a","n":2,"s":50300,"window_start":10,"window_end":20}`)
 	querytest.WantRows(t, "dead letters", got.DeadLetters,
 		`{"topic":"in","partition":0,"offset":2,"operator":"decode","reason":"not valid Avro at offset 1, field \"k\": the record ends inside a number","value_b64":"AAAAAAEC"}`,
-		`{"topic":"in","partition":1,"offset":1,"operator":"decode","reason":"not valid Avro at offset 1, field \"k\": a length of 17 where 5 bytes are left","value_b64":"eyJ0Ijo0fQ=="}`)
+		`{"topic":"in","partition":1,"offset":1,"operator":"decode","reason":"not valid Avro at offset 1, field \"k\": a length of 17 where 5 bytes are left","value_b64":"eyJ0Ijo0XQ=="}`)
 	checkConservation(t, got)
 }
 

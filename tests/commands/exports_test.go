@@ -146,7 +146,6 @@ func TestViewWarnings(t *testing.T) {
 		{`window_start >= "2024-03-01"`, "no time zone", false},
 		{`n == "1"`, "is never true", false},
 		{`n in ["1"]`, "is never true", false},
-		{`city > 5`, "the filter fails", false},
 	} {
 		for _, how := range []string{"", "--format csv", "--format ndjson", "--format prometheus", to} {
 			got := d.do("", "query view q "+how+" --filter", f.filter)
@@ -165,10 +164,15 @@ func TestViewWarnings(t *testing.T) {
 			t.Errorf("%s, followed: %+v, %v", f.filter, reset, err)
 		}
 	}
-	for _, call := range []string{"records", "search"} {
-		body, err := c.Get(t.Context(), "/broker/topics/in/"+call, url.Values{"filter": {"city > 5"}})
-		if !strings.Contains(string(body), "the filter fails") {
+	for _, call := range []string{"/broker/topics/in/records", "/broker/topics/in/search", "/queries/q/view"} {
+		body, err := c.Get(t.Context(), call, url.Values{"filter": {"city > 5"}})
+		if err == nil || !strings.Contains(err.Error(), "the filter fails") {
 			t.Errorf("%s: %s, %v", call, body, err)
+		}
+	}
+	for _, how := range []string{"--format csv", "--format ndjson", "--format prometheus"} {
+		if got := d.try("", strings.Fields("query view q "+how+" --filter city>5")...); got.out != "" || !strings.Contains(got.err, "the filter fails") {
+			t.Errorf("a filter that fails, with %s: %+v", how, got)
 		}
 	}
 }

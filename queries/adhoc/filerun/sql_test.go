@@ -3,7 +3,6 @@ package filerun
 import (
 	"errors"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -55,7 +54,8 @@ func TestSQLOverFiles(t *testing.T) {
 	}
 }
 
-// TestSQLOverAPipe: the columns are those of the records that have come when the pipe pauses.
+// TestSQLOverAPipe: the columns are those of the records that have come when the pipe pauses. A later field
+// fails the run, because * would leave it out.
 func TestSQLOverAPipe(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestSQLOverAPipe(t *testing.T) {
 				return errors.Join(err, w.Close())
 			},
 		})
-		if want := []string{`{"a":1,"b":null}`, `{"a":null,"b":2}`, `{"a":3,"b":null}`}; err != nil || !slices.Equal(got.rows, want) {
+		if err == nil || !strings.Contains(err.Error(), `offset 2: decode: SQLSTATE 22000: * leaves out the field "c"`) {
 			t.Errorf("the rows are %s, %v", got.rows, err)
 		}
 	})

@@ -56,9 +56,6 @@ func warningCases() []warningCase {
 			`SELECT "Zip Code" FROM s`, "3"},
 		{change, fmt.Sprintf(timed, `, envelope = 'debezium', "table" = false`) + windows, `microseconds: (ALTER .*?\)) converts`,
 			`SELECT at::date::text FROM s`, "2024-03-05"},
-		{`{"v":0.5}`, whole, `to keep them, run (CREATE TABLE .*\))`, `SELECT min(v) FROM m`, "0.12345678901234567891"},
-		{`{"v":0.5}`, `CREATE TABLE s (); ` + whole, `to keep them, run (.* numeric\)?)`, `SELECT min(v) FROM m`,
-			"0.12345678901234567891"},
 	}
 }
 
@@ -75,10 +72,6 @@ func TestWarningsAboutViewsHaveStatements(t *testing.T) {
 				n.produce("s", []byte(`{"id":1}`), c.record) // an envelope needs the key
 			}
 			said, _ := n.outcome(t.Context(), Request{SQL: c.script})
-			if strings.Contains(c.advice, "keep them") {
-				n.produce("s", nil, `{"v":0.12345678901234567891}`)
-				said = n.warnings()
-			}
 			advice := regexp.MustCompile(c.advice)
 			found := advice.FindStringSubmatch(said)
 			if found == nil {
@@ -168,4 +161,26 @@ func TestAdviceAtTheLimitOfAView(t *testing.T) {
 		}
 		n.want(fmt.Sprintf(view, "10MB")+`; INSERT INTO s VALUES ('1999-01-06', 1); TABLE m`, "5000…")
 	})
+}
+
+// TestViewsWidenInferredColumns: a SELECT waits for the wider view, also over a table that has kept inferred columns.
+func TestViewsWidenInferredColumns(t *testing.T) {
+	t.Parallel()
+	for _, declaration := range []string{"", "CREATE TABLE s ();"} {
+		synctest.Test(t, func(t *testing.T) {
+			n := start(t, Limits{})
+			if err := n.bus.CreateTopic("s", 1); err != nil {
+				t.Fatal(err)
+			}
+			n.produce("s", nil, `{"v":1}`)
+			n.want(declaration+"CREATE MATERIALIZED VIEW m AS SELECT min(v) AS v FROM s", "CREATE…")
+			for _, v := range []string{"0.5", "0.12345678901234567891"} {
+				n.produce("s", nil, `{"v":`+v+`}`)
+				n.want("TABLE m", v)
+			}
+			if said := n.warnings(); said != "" {
+				t.Errorf("after %q, the view has the warnings %s", declaration, said)
+			}
+		})
+	}
 }

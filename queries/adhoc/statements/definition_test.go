@@ -45,7 +45,7 @@ func TestSavedViewsAreLoadedWithTheSameColumns(t *testing.T) {
 			n.want("CREATE "+c.kind+" v "+c.rest, "CREATE…")
 		}
 		if _, rest, ok := strings.Cut(c.rest, "DISTINCT * FROM "); ok { // * then stands for another column too
-			n.produce(strings.Trim(strings.Fields(rest)[0], `"`), nil, `{"a": 0, "b": 5, "c": 6}`)
+			n.produce(strings.Trim(strings.Fields(rest)[0], `"`), nil, `{"a": null, "b": 5, "c": 6}`)
 		}
 		saved, _ := n.outcome(t.Context(), Request{SQL: `SELECT pg_get_viewdef('v'::regclass, true)`})
 		n.want(listing, saved)

@@ -22,7 +22,8 @@ func sameOption(a, b json.RawMessage) bool { return bytes.Equal(a, b) }
 // because they apply when rows are written.
 func SameDeclaration(a, b *Definition) bool {
 	sameColumn := func(x, y Column) bool {
-		return x.Name == y.Name && x.Type == y.Type && x.NotNull == y.NotNull && sqltext.Same(x.Generated, y.Generated)
+		sameType := x.Type == y.Type || x.Inferred && y.Inferred // a query widens an inferred type itself
+		return x.Name == y.Name && sameType && x.NotNull == y.NotNull && sqltext.Same(x.Generated, y.Generated)
 	}
 	return a.Kind == b.Kind && a.ReadsRecordsLike(b) && a.HasPaceOf(b) && sqltext.Same(a.Select, b.Select) &&
 		slices.EqualFunc(a.Columns, b.Columns, sameColumn) &&

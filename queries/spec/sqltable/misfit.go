@@ -159,7 +159,7 @@ const probeColumn = "\x00"
 func (c *Catalog) MarkStarred(bind func(Resolver) (*sql.Query, error)) {
 	for _, name := range slices.Sorted(maps.Keys(c.entries)) {
 		e := c.entries[name]
-		if d := e.whole; !d.Sampled || d.Kind == Stage || d.Starred || len(d.Columns) >= MaxColumns {
+		if d := e.whole; !d.Sampled || d.Kind != Topic && d.Kind != Query || d.Starred || len(d.Columns) >= MaxColumns {
 			continue
 		}
 		probe := c.Pins()
