@@ -37,7 +37,7 @@ func (p *Plan) SQLPins() *sqltable.Pins { return p.query.SQLPins() }
 // table whose record it is, or "".
 func (p *Plan) MayLeaveOut(table string) bool {
 	skips := func(s Source) bool { return table != "" && s.TableName() == table && s.SQLTable.SkipsBadRecords() }
-	return p.query.OnError != nil || slices.ContainsFunc(p.Sources, skips)
+	return p.query != nil && p.query.OnError != nil || slices.ContainsFunc(p.Sources, skips)
 }
 
 // guidNotices returns sample.NoticeGUIDs for the tables of a statement that have a schema.
