@@ -50,13 +50,13 @@ func TestReplacedKeys(t *testing.T) {
 	}
 }
 
-// TestSinksWithReplacedKeys: a sink key that a lookup has replaced gets a warning, or is refused with the remedy.
+// TestSinksWithReplacedKeys: a sink key that a lookup has replaced is refused with the remedy.
 func TestSinksWithReplacedKeys(t *testing.T) {
 	t.Parallel()
 	for members, want := range map[string]string{
-		`"source":ORDERS,` + replacesID: "a lookup replaces the key",
-		semiJoin + replacesID:           "a lookup replaces the key",
-		`"with":{"s":{"source":ORDERS}},"source":{"query":"s"},` + replacesID:                           "a lookup replaces the key",
+		`"source":ORDERS,` + replacesID: "but a lookup replaces that field",
+		semiJoin + replacesID:           "but a lookup replaces that field",
+		`"with":{"s":{"source":ORDERS}},"source":{"query":"s"},` + replacesID:                           "but a lookup replaces that field",
 		`"with":{"s":{"source":ORDERS,` + replacesID + `,"select":{"id":"id"}}},"source":{"query":"s"}`: `but a lookup replaces the field "id": give its value another name in "as"`,
 		`"source":ORDERS,"lookup":{"kv":"x","key":"id","as":"other"}`:                                   "",
 	} {
@@ -65,6 +65,33 @@ func TestSinksWithReplacedKeys(t *testing.T) {
 		got, refused := strings.Join(warnings, "\n")+problems.String(), strings.HasPrefix(want, "but")
 		if (problems != nil) != refused || !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: problems %q, warnings %q", text, problems, got)
+		}
+	}
+}
+
+// TestSinkKeysOfUnions: the key has to tell the tables of a union apart.
+func TestSinkKeysOfUnions(t *testing.T) {
+	t.Parallel()
+	const union = `"source":[{"query":"a"},{"query":"b"}]`
+	for _, c := range []struct {
+		second, rest, key string
+		ok                bool
+	}{
+		{"'b'", union, `"id"`, false},
+		{"'b'", union, `["kind","id"]`, true},
+		{"'a'", union, `["kind","id"]`, false},
+		{"a", union, `["kind","id"]`, false},
+		{"'b'", union + `,"select":{"id":"id","of":"kind"}`, `["of","id"]`, true},
+		{"'b'", union + `,"select":{"id":"id","kind":"len(kind)"}`, `["kind","id"]`, false},
+		{"'b'", union + `,"lookup":{"kv":"x","key":"id","as":"kind"}`, `["kind","id"]`, false},
+		{"'b'", union + `,"group_by":["id"],"aggregate":{"n":"count()"}`, `"id"`, true},
+	} {
+		text := tablesOfKeys.Replace(`{"name":"q","with":{"a":{"source":ORDERS,"select":{"id":"id","kind":"'a'"}},` +
+			`"b":{"source":ORDERS,"select":{"id":"id","kind":"` + c.second + `"}}},` + c.rest +
+			`,"sink":{"kv":"y","key":` + c.key + `}}`)
+		_, _, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(text))
+		if (problems == nil) != c.ok || !c.ok && !strings.Contains(problems.String(), "another constant") {
+			t.Errorf("%s: %s", text, problems)
 		}
 	}
 }

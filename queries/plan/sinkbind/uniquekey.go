@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"leat/codecs"
-	"leat/internal/howto"
 	"leat/queries/expr"
 	"leat/queries/output"
 	"leat/queries/plan/internal/rowformat"
@@ -40,10 +39,7 @@ func (b *binder) checkUniqueKey() {
 	for _, part := range needed {
 		switch {
 		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.covers(key, part) }):
-		case b.acceptedByPath(keys, identity[part]):
-		case identity[part].Name == relation.UnionEntry:
-			b.Warnings = append(b.Warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
-				"of the union have rows with the same one, they replace and delete each other there", first.Text))
+		case identity[part].Name == relation.UnionEntry && b.labelsInputs(keys):
 		case b.query.SQL != nil:
 			b.Invalid(first.At, "several rows of this statement may have the same %q: %s", first.Text,
 				b.sqlKeyAdvice(to, needed))
@@ -132,17 +128,40 @@ func (b *binder) preserves(c relation.Column) bool {
 	return c.IsField() && b.query.Rows.Selected().Reaches(c)
 }
 
-// acceptedByPath reports whether the sink key has a field with the same path as column c, even if a lookup has
-// overwritten the column. Such a sink key is valid, because the new values may be unique too, but gets a warning.
-func (b *binder) acceptedByPath(keys []spec.Field, c relation.Column) bool {
-	same := func(key spec.Field) bool { return key.Expr == "" && c.IsField() && key.Path.Equal(c.Path) }
-	if b.query.Rows.Members != nil || !slices.ContainsFunc(keys, same) {
+// labelsInputs reports whether a part of the sink key is a field that has another constant in each table of a union.
+func (b *binder) labelsInputs(keys []spec.Field) bool {
+	return slices.ContainsFunc(keys, func(key spec.Field) bool {
+		return key.Expr == "" && isLabel(b.query.Rows, key.Path)
+	})
+}
+
+// isLabel reports whether a field of the output of a stage is passed on from a union whose inputs all set it to
+// different constants.
+func isLabel(stage *relation.Node, path codecs.Path) bool {
+	_, union := relation.Find[relation.Union](stage)
+	e, err := stage.Value(path)
+	if union == nil || err != nil {
 		return false
 	}
-	b.Notices = append(b.Notices, fmt.Sprintf(`a lookup replaces the key %q, so several rows may have the same key in `+
-		`the sink, and replace or delete each other there: give the value another name in "as", and run %s`,
-		c.Name, howto.ReplaceQuery.For(b.query.Name)))
-	return true
+	if _, is := e.Tree.IsField(); !is {
+		return false
+	}
+	path = e.Tree.Field()
+	if own, err := union.Read(path); err != nil || !slices.Equal(own.Inputs, e.Inputs) { // a step has replaced it
+		return false
+	}
+	if len(union.Inputs) == 1 {
+		return isLabel(union.Inputs[0], path)
+	}
+	labels := map[string]bool{}
+	for _, in := range union.Inputs {
+		if e, err := in.Value(path); err == nil {
+			if v, is := e.Tree.IsLiteral(); is && !v.IsNull() {
+				labels[string(codecs.AppendKeyText(nil, v))] = true
+			}
+		}
+	}
+	return len(labels) == len(union.Inputs)
 }
 
 // keyAdvice returns the advice to append to the error about a sink key that is not unique. missingIndex
@@ -151,6 +170,9 @@ func (b *binder) acceptedByPath(keys []spec.Field, c relation.Column) bool {
 func (b *binder) keyAdvice(to *sink.Sink, keyIndexes []int, missingIndex int) string {
 	identity := b.query.Identity()
 	switch {
+	case identity[missingIndex].Name == relation.UnionEntry:
+		return `: give each table of the union another constant in "select", like "kind": "'order'", and add that field ` +
+			`to the key; or group the rows by the key`
 	case identity[missingIndex].Name == relation.Rank:
 		return fmt.Sprintf(`, which is not an output field: if the field is unique, read the source as a table with `+
 			`"table": {"key": %q}`, to.Keys[0].Text)
@@ -161,6 +183,8 @@ func (b *binder) keyAdvice(to *sink.Sink, keyIndexes []int, missingIndex int) st
 	case identity[missingIndex].Hidden && b.lookupOver(identity[missingIndex]) != "":
 		return fmt.Sprintf(`, but a lookup replaces the field %[1]q: give its value another name in "as", pass %[1]q on in `+
 			`"select", and use it as the key`, b.lookupOver(identity[missingIndex]))
+	case b.query.Rows.Members == nil && identity[missingIndex].IsField() && !b.preserves(identity[missingIndex]):
+		return `, but a lookup replaces that field: give its value another name in "as"`
 	case identity[missingIndex].Hidden:
 		return `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
 	case b.query.Rows.Selected().EitherKey:
