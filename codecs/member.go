@@ -12,7 +12,7 @@ type MemberError struct {
 	// Unknown is true if the type of the values is unknown, and NoField if the schema has no field for them.
 	Unknown, NoField bool
 	OutOfRange       bool       // the value is a number that a wider type of its kind may hold
-	LosesNull        bool       // the value is null, and could only be written as the zero value of its field
+	Unfilled         bool       // the member is missing, and readers would get the zero value of its field
 	NewSymbol        *NewSymbol // nil unless the value is a string that an enum lacks
 }
 

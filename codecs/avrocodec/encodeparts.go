@@ -74,7 +74,7 @@ func (f *fieldValues) of(n *node) []datum.Node {
 
 // match sets the value of each field of a record to the last member with its name. It stops at a member without a
 // field, unless ignores returns true for it, and returns this member or None. ignores may be nil.
-func (e *Encoder) match(values []datum.Node, n *node, object datum.Node, ignores func(string) bool) datum.Node {
+func (e *Encoder) match(values []datum.Node, n *node, object datum.Node, ignores func(codecs.Kind) bool) datum.Node {
 	var names *nameIndex // nil while the members are in the order of the schema
 	place := -1
 	for at := e.row.First(object); at != datum.None; at = e.row.Next(at) {
@@ -87,7 +87,7 @@ func (e *Encoder) match(values []datum.Node, n *node, object datum.Node, ignores
 		}
 		if place >= 0 {
 			values[place] = at
-		} else if ignores == nil || !ignores(name) {
+		} else if ignores == nil || !ignores(e.row.Kind(at)) {
 			return at
 		}
 	}

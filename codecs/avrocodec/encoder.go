@@ -31,7 +31,7 @@ type Encoder struct {
 	rounds  bool                   // see Round
 	plain   bool                   // see PreferPlain
 	strict  bool                   // see Strict
-	ignores func(name string) bool // see IgnoreUnknown; nil = no field
+	ignores func(codecs.Kind) bool // see IgnoreUnknown; nil = no field
 	lossy   bool                   // see HasRoundedIntegers
 
 	// The rest is about the current row.
@@ -60,9 +60,8 @@ func (e *Encoder) PreferPlain() { e.plain = true }
 // Strict makes the encoder refuse times and UUIDs that other Avro readers reject.
 func (e *Encoder) Strict() { e.strict = true }
 
-// IgnoreUnknown makes the encoder call ignores for each field that a record lacks, and leave the field out if the
-// result is true.
-func (e *Encoder) IgnoreUnknown(ignores func(name string) bool) { e.ignores = ignores }
+// IgnoreUnknown makes the encoder leave out a field that a record lacks, if ignores is true for the kind of its value.
+func (e *Encoder) IgnoreUnknown(ignores func(codecs.Kind) bool) { e.ignores = ignores }
 
 // HasRoundedIntegers reports whether a long integer has been encoded as a float or a double.
 func (e *Encoder) HasRoundedIntegers() bool { return e.lossy }

@@ -180,7 +180,7 @@ func (e *Encoder) nearestRecord(n *node, object datum.Node) int {
 			continue
 		}
 		known := e.row.Len(object)
-		complete := e.hasShape(b, object, func(string) bool {
+		complete := e.hasShape(b, object, func(codecs.Kind) bool {
 			known--
 			return true
 		})
@@ -259,7 +259,7 @@ func exactIf(ok bool) fitness {
 
 // hasShape reports whether all members of an object are fields of the record, and all required fields are present.
 // ignores is as in match.
-func (e *Encoder) hasShape(n *node, object datum.Node, ignores func(string) bool) bool {
+func (e *Encoder) hasShape(n *node, object datum.Node, ignores func(codecs.Kind) bool) bool {
 	values := new(fieldValues).of(n)
 	if e.match(values, n, object, ignores) != datum.None {
 		return false

@@ -114,7 +114,7 @@ func (c *Codec) Strict() *Codec {
 
 // IgnoreUnknown makes AppendRecord leave out the fields that the schema lacks, at any depth.
 func (c *Codec) IgnoreUnknown() {
-	c.writer.ignoreUnknown(func(string) bool { return true })
+	c.writer.ignoreUnknown(func(codecs.Kind) bool { return true })
 	c.ignoresUnknown = true
 	for _, other := range c.others {
 		other.IgnoreUnknown()

@@ -77,6 +77,19 @@ func (f *rowFormat) Grow(
 	return pin, obstacle, err
 }
 
+// Newest returns the pin of the newest version of the subject. It is "" if that is the schema of f, or if the sink has
+// chosen its schema.
+func (f *rowFormat) Newest(ctx context.Context) (pin string, err error) {
+	if f.spec.Schema != "" || f.subject != f.subjectName() {
+		return "", nil
+	}
+	pin, _, err = f.versionFor(ctx, codecs.UnknownType())
+	if err != nil && ctx.Err() == nil && !fault.Retryable(err) { // that version is of no use to the sink
+		return "", nil
+	}
+	return pin, err
+}
+
 // versionFor returns the pin of another schema than that of f, which takes all rows of a type; "" if the subject allows
 // none. That is its newest version, or one that is derived from it and registered, so a repeated call adds nothing.
 // refused is why a derived version could not be used; it may be nil.

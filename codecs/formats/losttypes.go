@@ -22,10 +22,9 @@ type lostTypes struct {
 	avoidable, unavoidable []string
 }
 
-// warnOfLostTypes adds to the notice if the schema lacks types of the rows. A schema that the topic already has is
-// taken as intended, unless the sink is meant to keep types.
+// warnOfLostTypes adds to the notice if the sink is meant to keep types, and the schema lacks some.
 func (f *rowFormat) warnOfLostTypes(row *codecs.Type) {
-	if f.draft == nil && !f.spec.KeepTypes {
+	if !f.spec.KeepTypes {
 		return
 	}
 	l := lostTypes{isProto: f.reader.message != nil, seen: map[[2]*codecs.TypeField]bool{}}
@@ -43,11 +42,7 @@ func (f *rowFormat) warnOfLostTypes(row *codecs.Type) {
 		}
 		f.notice += fmt.Sprintf("the schema %s loses the type of %s%s", subject, strings.Join(members, ", "), ending)
 	}
-	if f.spec.KeepTypes {
-		add(l.avoidable, ", because registered fields keep their types: write to a topic that has no schema yet")
-	} else {
-		add(l.avoidable, `: set "keep_types" of the sink to true, and write to a topic that has no schema yet`)
-	}
+	add(l.avoidable, ", because registered fields keep their types: write to a topic that has no schema yet")
 	add(l.unavoidable, ", for which the format has no equivalent")
 }
 

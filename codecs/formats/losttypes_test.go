@@ -72,13 +72,12 @@ func TestKeepTypes(t *testing.T) {
 		for format, want := range map[string]string{codecs.FormatAvro: c.avro, codecs.FormatProtobuf: c.proto} {
 			kept, notice := generate(t, formatstest.New(), format, true, row)
 			plain, warning := generate(t, formatstest.New(), format, false, row)
-			ok := strings.Contains(kept.Text, want) && notice == "" && !strings.Contains(plain.Text, want) &&
-				strings.Contains(warning, "keep_types")
+			ok := strings.Contains(kept.Text, want) && notice == "" && !strings.Contains(plain.Text, want) && warning == ""
 			if want == lost {
-				ok = kept.Text == plain.Text && notice == warning && strings.Contains(notice, "no equivalent")
+				ok = kept.Text == plain.Text && strings.Contains(notice, "no equivalent")
 			}
 			if !ok {
-				t.Errorf("%s:\n%s %q\nby default: %s %q", c.source, kept.Text, notice, plain.Text, warning)
+				t.Errorf("%s:\n%s %q\nwithout keep_types: %s %q", c.source, kept.Text, notice, plain.Text, warning)
 			}
 		}
 	}

@@ -178,8 +178,11 @@ func (f *rowFormat) made(ctx context.Context, row *codecs.Type) error {
 	}
 	newest := f.format
 	why := f.takesAll(row)
+	unfilled := f.unfilled(row)
 	if why == nil || f.takesPassed(true) {
-		return nil
+		if why = unfilled; why == nil {
+			return nil
+		}
 	}
 	f.format = &format{library: f.library}
 	err = f.derive(ctx, row, newest.reader)
@@ -190,20 +193,36 @@ func (f *rowFormat) made(ctx context.Context, row *codecs.Type) error {
 		f.notice = fmt.Sprintf("the schema %s gets a new version, because of the output rows: %v", f.subjectName(), why)
 		return nil
 	}
-	if kind := fault.KindOf(err); kind != fault.Conflict && kind != fault.Unprocessable {
+	if kind := fault.KindOf(err); unfilled != nil || kind != fault.Conflict && kind != fault.Unprocessable {
 		return err
 	}
 	f.format, f.draft, f.refused = newest, nil, err
 	none := f.takes(row, false)
 	switch {
 	case none == nil:
-		f.notice = fmt.Sprintf("rows that do not fit the %s are skipped: %v; a new version is not possible: %v",
+		f.notice = fmt.Sprintf("the sink refuses rows that do not fit the %s: %v; a new version is not possible: %v",
 			f.text, why, err)
 		return nil
 	case fault.KindOf(err) == fault.Conflict:
 		return err
 	}
 	return none
+}
+
+// unfilled returns an error if readers of the selected schema would get a zero for a field that the rows lack.
+func (f *rowFormat) unfilled(row *codecs.Type) *codecs.MemberError {
+	if f.reader.message == nil || f.spec.Keys {
+		return nil
+	}
+	return f.messageOf(f.reader).Fills(row)
+}
+
+// messageOf returns the message of a Protobuf schema. One with the name that derive gives it counts as generated.
+func (f *rowFormat) messageOf(s *schema) *protocodec.Message {
+	if _, name := f.derivedName(); f.spec.Message == "" && s.typeName() == name {
+		return s.message.Generated()
+	}
+	return s.message
 }
 
 // derive selects a new schema that is derived from the type of the rows. before is the newest version of the subject,
@@ -223,7 +242,7 @@ func (f *rowFormat) derive(ctx context.Context, row *codecs.Type, before *schema
 	switch {
 	case f.spec.Name == codecs.FormatProtobuf && before != nil:
 		sources, draft.References = before.source.Sources, before.source.References
-		draft.Text, err = protoAfter(before.source.Text, before.message, row)
+		draft.Text, err = protoAfter(before.source.Text, f.messageOf(before), row)
 	case f.spec.Name == codecs.FormatProtobuf:
 		draft.Text, err = protoOf(name, row)
 	case before != nil:
@@ -292,22 +311,18 @@ func (f *rowFormat) Notice() string {
 
 // Writer implements codecs.RowFormat.
 func (f *rowFormat) Writer(members []string) (codecs.RowWriter, error) {
-	w, err := f.newRowWriter(members)
-	if err != nil {
-		return nil, err
-	}
-	return w, nil
-}
-
-func (f *rowFormat) newRowWriter(members []string) (*rowWriter, error) {
 	if f.draft != nil || f.reader == nil {
 		return nil, invalid("the %s is not registered", f.text)
 	}
 	w := f.reader.writer()
-	if avro, ok := w.encoder.(*avrocodec.Encoder); ok {
-		avro.Round()
+	switch e := w.encoder.(type) {
+	case *avrocodec.Encoder:
+		e.Round()
+	case *protocodec.Encoder:
+		e.RefuseLostNulls()
 	}
 	w.preferPlain()
+	w.ignoreUnknown(func(kind codecs.Kind) bool { return kind == codecs.Null }) // readers see no difference
 	w.names = renamed(members)
 	return &w, nil
 }
@@ -347,8 +362,8 @@ func (w *rowWriter) Append(dst, row []byte) ([]byte, error) {
 }
 
 // ignoreUnknown makes an encoder of Avro or Protobuf leave out the unknown fields for which ignores returns true.
-func (w *rowWriter) ignoreUnknown(ignores func(name string) bool) {
-	if e, ok := w.encoder.(interface{ IgnoreUnknown(func(string) bool) }); ok {
+func (w *rowWriter) ignoreUnknown(ignores func(codecs.Kind) bool) {
+	if e, ok := w.encoder.(interface{ IgnoreUnknown(func(codecs.Kind) bool) }); ok {
 		e.IgnoreUnknown(ignores)
 	}
 }
@@ -360,10 +375,10 @@ func (w *rowWriter) preferPlain() {
 	}
 }
 
-// RefuseLostNulls is protocodec.Encoder.RefuseLostNulls. Other formats lose no null.
-func (w *rowWriter) RefuseLostNulls(refuse bool) {
+// RefuseUnfilled is protocodec.Encoder.RefuseUnfilled. Other formats invent no values.
+func (w *rowWriter) RefuseUnfilled(refuse bool) {
 	if e, ok := w.encoder.(*protocodec.Encoder); ok {
-		e.RefuseLostNulls(refuse)
+		e.RefuseUnfilled(refuse)
 	}
 }
 

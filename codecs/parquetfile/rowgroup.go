@@ -24,7 +24,7 @@ type rowGroup struct {
 	running sync.WaitGroup
 	err     error
 	misfits Misfits
-	rests   [][]byte // the values of the column Rest
+	rests   []restOfRow
 
 	root    *node
 	leaves  []*leaf
@@ -35,6 +35,9 @@ type rowGroup struct {
 	misfit  bool   // a part of the current member does not fit
 	left    []byte // the members of the current row that do not fit, each after a comma
 }
+
+// restOfRow is a row with its value in the column Rest.
+type restOfRow struct{ row, rest []byte }
 
 // lay creates the columns. It returns their description for the library, and layout.unordered.
 func (g *rowGroup) lay(s *Schema, o Options) (columns *group, unordered [][]string) {
@@ -102,7 +105,7 @@ func (g *rowGroup) row(row []byte) error {
 	case len(g.left) > 0:
 		g.misfits.Rows++
 		rest := slices.Concat([]byte("{"), g.left[1:], []byte("}"))
-		g.rests = append(g.rests, rest)
+		g.rests = append(g.rests, restOfRow{row, rest})
 		g.rest.add(parquet.ByteArrayValue(rest), 0, 1)
 	case g.rest != nil:
 		g.rest.add(parquet.Value{}, 0, 0)

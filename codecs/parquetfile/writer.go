@@ -28,8 +28,9 @@ type Options struct {
 	Without []string
 	// Compression is "snappy", "zstd", "gzip" or "none"; "" = "snappy".
 	Compression string
-	// Misfit, if not nil, is called by Append and Close with each value of Rest, which is valid during the call.
-	Misfit func(rest []byte)
+	// Misfit, if not nil, is called by Append and Close with each row that has a value in Rest, and with that value.
+	// Both are valid during the call.
+	Misfit func(row, rest []byte)
 }
 
 var compressions = map[string]compress.Codec{
@@ -120,8 +121,8 @@ func (w *Writer) commit(g *rowGroup) error {
 		w.Misfits = Misfits{Rows: w.Misfits.Rows + g.misfits.Rows, Member: g.misfits.Member}
 	}
 	if w.options.Misfit != nil {
-		for _, rest := range g.rests {
-			w.options.Misfit(rest)
+		for _, r := range g.rests {
+			w.options.Misfit(r.row, r.rest)
 		}
 	}
 	g.text, g.ends, g.misfits, g.rests = g.text[:0], g.ends[:0], Misfits{}, nil

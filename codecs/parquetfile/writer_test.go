@@ -93,7 +93,7 @@ func TestWiderTypes(t *testing.T) {
 		c.column.Name = "v"
 		s := &Schema{Column: Column{Fields: []*Column{&c.column}}}
 		for _, row := range member(c.values...) {
-			w := NewWriter(io.Discard, s, Options{Rest: true, Misfit: s.Widen})
+			w := NewWriter(io.Discard, s, Options{Rest: true, Misfit: func(_, rest []byte) { s.Widen(rest) }})
 			err := errors.Join(w.Append([]byte(row)), w.Close())
 			stored, _ := json.Marshal(s)
 			if s = (&Schema{}); errors.Join(err, json.Unmarshal(stored, s)) != nil {

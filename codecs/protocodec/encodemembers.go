@@ -26,6 +26,11 @@ func (w *writer) appendMembers(
 	if err != nil {
 		return nil, err
 	}
+	if w.refusesUnfilled && keeps == nil && len(settings) < len(t.fields) {
+		if err := t.checkFilled(settings); err != nil {
+			return nil, err
+		}
+	}
 	chosen := make([]*field, t.choices)
 	for i, s := range settings {
 		if i+1 < len(settings) && settings[i+1].rank() == s.rank() {
@@ -68,7 +73,7 @@ func (w *writer) match(
 		}
 		if known {
 			settings = append(settings, settingOf(&t.fields[place], at))
-		} else if w.ignores == nil || !w.ignores(name) {
+		} else if w.ignores == nil || !w.ignores(w.row.Kind(at)) {
 			return nil, t.unknown(name)
 		}
 	}
@@ -106,7 +111,7 @@ func (w *writer) appendMember(dst []byte, f *field, v datum.Datum, chosen []*fie
 			return nil, wrong("missing, and the schema requires it")
 		}
 		if w.refusesLostNull && v.Value.Kind == codecs.Null && !f.explicit && !f.list && !f.isMap {
-			return nil, &codecs.MemberError{Reason: "null where the schema has no presence", LosesNull: true}
+			return nil, wrong(`null where the schema has no presence: make the field "optional"`)
 		}
 		return dst, nil
 	}

@@ -29,15 +29,17 @@ type Encoder struct {
 // NewEncoder returns an encoder for messages of the type m.
 func NewEncoder(m *Message) *Encoder { return &Encoder{root: m.root} }
 
-// IgnoreUnknown makes the encoder call ignores for each field that a message lacks, and leave the field out if the
-// result is true.
-func (e *Encoder) IgnoreUnknown(ignores func(name string) bool) { e.w.ignores = ignores }
+// IgnoreUnknown makes the encoder leave out a field that a message lacks, if ignores is true for the kind of its value.
+func (e *Encoder) IgnoreUnknown(ignores func(codecs.Kind) bool) { e.w.ignores = ignores }
 
 // PreferPlain makes the name of a field take precedence over the JSON name of another. Decoders return the former.
 func (e *Encoder) PreferPlain() { e.w.plain = true }
 
-// RefuseLostNulls says whether null is an error in a field without presence, where readers would get the zero value.
-func (e *Encoder) RefuseLostNulls(refuse bool) { e.w.refusesLostNull = refuse }
+// RefuseLostNulls makes null an error in a field without presence, where readers would get the zero value.
+func (e *Encoder) RefuseLostNulls() { e.w.refusesLostNull = true }
+
+// RefuseUnfilled says whether it is an error if an object has no member for such a field.
+func (e *Encoder) RefuseUnfilled(refuse bool) { e.w.refusesUnfilled = refuse }
 
 // AppendJSON appends a row, given as JSON text. On an error, which is a *codecs.MemberError, it returns dst unchanged.
 func (e *Encoder) AppendJSON(dst, text []byte) ([]byte, error) {
@@ -60,10 +62,11 @@ type writer struct {
 	row     datum.Tape
 	lengths lengths
 	depth   int                    // current nesting depth of messages
-	ignores func(name string) bool // see IgnoreUnknown; nil = no field
+	ignores func(codecs.Kind) bool // see IgnoreUnknown; nil = no field
 
 	plain           bool // see PreferPlain
 	refusesLostNull bool
+	refusesUnfilled bool
 }
 
 // enter adds levels to the nesting depth. It returns an error if the depth is then greater than maxDepth. The

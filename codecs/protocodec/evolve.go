@@ -17,7 +17,7 @@ import (
 // SchemaAfter returns the text of a new version of a schema, for rows of a type that do not match the message type
 // before. text is the current version. The new version only differs where it has to: new members get new fields with
 // numbers that have never been used, fields that may be null become optional, and fields that cannot hold the values
-// get another type.
+// get another type. See Message.Generated for the fields that the rows lack.
 //
 // The error says which member has an unknown type, or a type that Protobuf cannot represent.
 func SchemaAfter(text string, before *Message, row *codecs.Type) (string, *codecs.MemberError) {
@@ -44,6 +44,7 @@ func schemaAfter(text string, before *Message, row *codecs.Type, typed bool) (st
 	if err := e.message(before.root, before.descriptor, row.Fields, string(before.descriptor.Name())); err != nil {
 		return "", err
 	}
+	e.changeUnfilled(before, row)
 	for _, definition := range e.texts {
 		e.replace(len(e.text), len(e.text), "\n"+definition)
 	}

@@ -213,6 +213,7 @@ type Message struct {
 	descriptor protoreflect.MessageDescriptor
 	root       *message
 	built      *builder
+	generated  bool // see Generated
 }
 
 // Message returns the message type with a full name, or with a name that lacks leading parts and is unambiguous. The

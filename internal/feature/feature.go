@@ -13,6 +13,9 @@ type Feature struct {
 // WebhookVariables are the options with which a webhook takes its URL and its headers from the node's environment.
 var WebhookVariables = Feature{Since: V09, Name: "options url_env and headers_env"}
 
+// WebhookTimeout is the option with which a webhook limits the time of its requests.
+var WebhookTimeout = Feature{Since: V09, Name: "option timeout for webhooks"}
+
 // Changes are what a query stores so that a change gives the rows of a fresh run: the difference between two versions,
 // the refusal of a replacement, and the option live_from.
 var Changes = Feature{Since: V09, Name: "live_from or differences between versions"}

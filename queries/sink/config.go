@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"time"
 
 	"leat/codecs"
 	"leat/internal/memory"
@@ -43,14 +42,13 @@ type Config struct {
 	Logs     bus.Topics
 	Docs     bus.Documents
 	Spaces   Namespaces // needed for sinks that are namespaces
-	Patience *Patience  // needed for sinks outside of the cluster; shared by the pumps of a sink
+	Patience *Patience  // shared by the pumps of a sink
 	Clock    bus.Clock
 	Logger   *slog.Logger // receives recovered panics and warnings
 	// Admission limits the buffers of a ClusterWriter, and Memory counts those of other writers. Both may be nil.
 	Admission *admission.Controller
 	Memory    *memory.Pool
-	// StopOnError makes the query fail when a target refuses a row.
-	StopOnError bool
+	OnRefusal Policy // see Refuse
 	// RowType returns the type of the results, as far as it is known. It is needed for sinks with columns.
 	RowType func(ctx context.Context) (*codecs.Type, error)
 	// WidestRowType is like RowType, with the fields and the wider types that any version of a source's schema passes on
@@ -152,11 +150,4 @@ type Identity struct {
 	Partial bool          // different rows may have the same values at Paths
 	// InDeletions has the members whose values a withdrawal has; nil if it has the whole row.
 	InDeletions []string
-}
-
-// Patience is what a sink remembers about the answers of its target between two attempts. The successive pumps of a
-// sink share it, one after the other.
-type Patience struct {
-	Refused time.Time     // when a series of refusals that may pass began; zero = there is none
-	Wait    time.Duration // for which the target has asked before the next attempt
 }

@@ -42,7 +42,7 @@ func (p *Pump) findOmitted(ctx context.Context) (err error) {
 	switch start := &c.Sink.Start; {
 	case !ok:
 	case start.View && w.Next() < start.From:
-		*c.omitted, err = p.omitReplaced(ctx)
+		*c.omitted, err = p.findReplaced(ctx, start.From)
 	case start.Edit > 0 && !start.View && c.Sink.Changes:
 		p.keyFields = newKeyFields(&c.Sink)
 	case start.Edit == 0 && w.Next() < c.BackfillEnd:

@@ -5,8 +5,8 @@ import "leat/queries/spec"
 // KeepTypes is the member that sets codecs.FormatSpec.KeepTypes.
 var KeepTypes = Member{
 	Name:      "keep_types",
-	Doc:       "`true`: the generated schema [has times, decimals, UUIDs and enums](#keeping-types)",
-	Value:     "true",
+	Doc:       "`false`: the generated schema has no [times, decimals, UUIDs and enums](#keeping-types)",
+	Value:     "false",
 	Elsewhere: `"keep_types" applies only to "postgres", and to "topic" with the formats "avro" and "protobuf"`,
 }
 
@@ -14,6 +14,7 @@ var KeepTypes = Member{
 func ReadKeepTypes(r *spec.Reader, n *spec.Node, t *Target) {
 	m := n.Member(KeepTypes.Name)
 	if m == nil {
+		t.Format.KeepTypes = t.Format.Name != "" && t.Format.Schema == ""
 		return
 	}
 	t.Format.KeepTypes = r.Flag(m)

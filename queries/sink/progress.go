@@ -2,20 +2,11 @@ package sink
 
 import (
 	"context"
-	"fmt"
-	"strconv"
-	"strings"
 
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/output"
 )
-
-// Skip is a row that could not be written.
-type Skip struct {
-	Offset log.Offset `json:"offset"` // in the log
-	Reason string     `json:"reason"`
-}
 
 // Progress is how far a log has been written to its sink.
 type Progress struct {
@@ -47,7 +38,6 @@ type commonProgress struct {
 	From       log.Offset  `json:"from"`
 	Skipped    int64       `json:"skipped"`
 	LastSkip   *Skip       `json:"last_skip"`
-	Omitted    []string    `json:"omitted"`
 	Partitions int32       `json:"partitions"`
 	Unwritten  *log.Offset `json:"unwritten"`
 	Sealed     bool        `json:"sealed"`
@@ -88,25 +78,7 @@ func LoadProgress(
 	if w, ok := s.Options.(Warner); ok && err == nil {
 		p.Warnings, err = w.Warnings(&s, doc)
 	}
-	if d.Omitted != nil {
-		p.Warnings = append(p.Warnings, omissionWarning(&s, d.Omitted))
-	}
 	return p, true, err
-}
-
-// omissionWarning describes the fields that a sink has left out of records, because its schema lacks them.
-func omissionWarning(s *Sink, fields []string) string {
-	quoted := make([]string, len(fields))
-	for i, name := range fields {
-		quoted[i] = strconv.Quote(name)
-	}
-	why := "a version with them could not be registered"
-	remedy := "register one or change the subject's compatibility level"
-	if s.Format.Schema != "" {
-		why, remedy = `the option "schema" has chosen it`, "choose one that has them"
-	}
-	return fmt.Sprintf("sink %s has left out %s, because its schema lacks these fields and %s; to write them, %s, and "+
-		"rebuild the query", s, strings.Join(quoted, ", "), why, remedy)
 }
 
 // SaveDoc writes a document together with t. It fails if the document has another version by now, so that only one of
@@ -132,12 +104,9 @@ func ProgressKey(id string, of output.Log) string { return bus.ProgressPrefix + 
 
 // Keys returns the keys of the progress documents of all sinks that a query may have.
 func Keys(id string) []string {
-	return []string{ProgressKey(id, output.Results), ProgressKey(id, output.Late), ProgressKey(id, output.Dead)}
-}
-
-// NewSkip describes a row that is skipped because of an error.
-func NewSkip(offset log.Offset, err error) *Skip {
-	return &Skip{Offset: offset, Reason: output.Truncate(err.Error(), output.MaxReasonBytes)}
+	return []string{
+		ProgressKey(id, output.Results), ProgressKey(id, output.Late), ProgressKey(id, output.Dead), lettersKey(id),
+	}
 }
 
 // MaxUnsaved is the number of rows after which a sink writes its progress, if the target has a position of its own.

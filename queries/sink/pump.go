@@ -75,6 +75,9 @@ func (p *Pump) Run(ctx context.Context) (err error) {
 	if err := p.findOmitted(ctx); err != nil {
 		return err
 	}
+	if err := p.findOutdated(ctx); err != nil {
+		return err
+	}
 	for {
 		own, err := p.config.Partition()
 		if err != nil {

@@ -106,10 +106,10 @@ func (c *Config) Scan(
 	return c.Scan(end, to, max(0, maxBytes-size), buf, headers, take)
 }
 
-// omitReplaced returns the records before the edit that a later one of their group replaces.
-func (p *Pump) omitReplaced(ctx context.Context) (Omitted, error) {
-	c, next, end := &p.config, p.writer.Next(), p.config.Sink.Start.From
-	if _, ok := p.writer.(RoundWriter); ok && c.Rounds != nil { // the first transaction may end before the edit
+// findReplaced returns the unwritten records that a later one of their group replaces before an offset.
+func (p *Pump) findReplaced(ctx context.Context, end log.Offset) (Omitted, error) {
+	c, next := &p.config, p.writer.Next()
+	if _, ok := p.writer.(RoundWriter); ok && c.Rounds != nil { // the first transaction may end earlier
 		whole, err := c.Rounds.Whole()
 		if err != nil {
 			return Omitted{}, err

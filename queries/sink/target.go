@@ -34,7 +34,7 @@ type Target struct {
 	Keys             []spec.Field      // parts of the key, as written
 	Format           codecs.FormatSpec // of the rows; without a Name they are JSON
 	KeyFormat        codecs.FormatSpec // of a record of the Keys; without a Name the key is text
-	Refuses          bool              // rows that it refuses become dead letters of the query
+	Remote           bool              // its progress is that of package remote, which stores the dead letters with it
 	// Urgent means that the receiver acts on each row, as on an alarm. So the query commits before others on a busy node.
 	Urgent bool
 	// OmitsWithdrawals means that the target does not get the records that withdraw a row. It has no Keys then.

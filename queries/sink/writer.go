@@ -91,11 +91,3 @@ func ErrTakenOver() error {
 func ErrShort(topic string, end, to log.Offset) error {
 	return fault.New(fault.Corrupt, "corrupt_record", "%s ends at offset %d, before %d", topic, end, to)
 }
-
-const codeRowFailed = "row_failed"
-
-// ErrStopped returns the error of a query that ends at the first row that its target refuses.
-func ErrStopped(row log.Offset, reason string) error {
-	return fault.New(fault.Unprocessable, codeRowFailed, `stopped at row %d of the results: %s; "on_error" is "stop"`, row,
-		reason)
-}

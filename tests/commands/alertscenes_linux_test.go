@@ -90,7 +90,7 @@ func playQueries(s *alertStage) {
 	const counts = `"group_by":["id"],"aggregate":{"n":"count()"},"emit":"changes","max_disk_bytes":"1MiB"}`
 	for _, spec := range []string{
 		`{"name":"hook","source":{"topic":"events"},"sink":{"webhook":"` + hook.URL + `"}}`,
-		`{"name":"keys","source":{"topic":"events"},"sink":{"kv":"keys","key":"id"}}`,
+		`{"name":"keys","source":{"topic":"events"},"sink":{"kv":"keys","key":"id"},"on_error":{"topic":"errors"}}`,
 		`{"name":"timer","source":{"topic":"due"},"filter":"at < now() - duration('3s')"}`,
 		`{"name":"seconds","source":{"topic":"timed","event_time":"at","max_out_of_orderness":"0s"},` +
 			`"window":{"tumbling":"1s"},"aggregate":{"n":"count()"}}`,

@@ -173,8 +173,8 @@ func (e *existingKafka) testLargeRows(t *testing.T) {
 			delivery = "at_least_once"
 			noError(t, e.kafka.Allow(t.Context(), kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, topic))
 		}
-		e.post(t, "/queries", `{"name":%[1]q,"source":{"topic":"large.wide"},"sink":{"kafka":%[2]q,"topic":%[1]q,"delivery":%[3]q}}`,
-			topic, connection, delivery)
+		e.post(t, "/queries", `{"name":%[1]q,"source":{"topic":"large.wide"},"sink":{"kafka":%[2]q,"topic":%[1]q,"delivery":%[3]q},`+
+			`"on_error":{"topic":"errors_%[2]s"}}`, topic, connection, delivery)
 		e.awaitStatus(t, "/queries/"+topic, `"skipped":1`)
 		e.awaitStatus(t, "/queries/"+topic+"/dead-letters", `"kafka"`)
 		awaitValues(t, e.remote, topic, fitting...)

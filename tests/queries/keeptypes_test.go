@@ -68,7 +68,7 @@ func TestKeepTypesThroughSteps(t *testing.T) {
 				return d, nil
 			})
 		}
-		spec := `{"name":"q",` + query + `,"sink":{"topic":"out.d","format":"avro","keep_types":true}}`
+		spec := `{"name":"q",` + query + `,"sink":{"topic":"out.d","format":"avro"}}`
 		text, problems := generatedSchema(t, names, registry, spec)
 		schema, err := avrocodec.ParseSchema(text, nil)
 		if err != nil {

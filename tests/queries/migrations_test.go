@@ -281,7 +281,7 @@ func TestMoreDigits(t *testing.T) {
 				s.check(s.send(call, stopped))
 				s.wantTable("q", `{"id":1,"v":1.50}`, `{"id":2,"v":123456.78}`)
 			}
-			if err := s.Changes.Delete(t.Context(), "q"); err != nil {
+			if err := s.deleteAnyway(t.Context(), "q"); err != nil { // a sink may wait for a schema with more digits
 				t.Fatal(err)
 			}
 			s.commit(`1=`)

@@ -132,7 +132,7 @@ func TestTextDoesNotBecomeSymbols(t *testing.T) {
 		s := newPassScene(t, codecs.FormatAvro, avroRecordOf(`{"name":"e","type":"string"}`))
 		s.register("out", avroRecordOf(`{"name":"e","type":{"type":"enum","name":"E","symbols":["A"]}}`))
 		s.produce([]byte("\x02B"), []byte("\x02A"))
-		s.create(`{"name":"q","source":{"topic":"in"},"sink":{"topic":"out","format":"avro","keep_types":true}}`)
+		s.create(`{"name":"q","source":{"topic":"in"},"sink":{"topic":"out","format":"avro"}` + withErrorTopic + `}`)
 		querytest.WantRows(t, "rows", s.sinkRows(), `{"e":"A"}`)
 	})
 }
@@ -182,7 +182,7 @@ func TestSQLArraysInProtobuf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPassScene(t, codecs.FormatAvro, avroRecordOf(`{"name":"n","type":"long"}`))
 		s.produce(avroLong(0), avroLong(2))
-		got := s.warningsOf(`{"name":"q","sql":"SELECT ARRAY[1, nullif(n, 0)] AS a FROM \"in\"","sink":{"topic":"out","format":"protobuf"}}`)
+		got := s.warningsOf(`{"name":"q","sql":"SELECT ARRAY[1, nullif(n, 0)] AS a FROM \"in\"","sink":{"topic":"out","format":"protobuf"}` + withErrorTopic + `}`)
 		querytest.WantRows(t, "rows", s.sinkRows(), `{"a":[1,2]}`)
 		if !strings.Contains(got, `null element in "a"`) || s.status("q").Sinks[0].Skipped != 1 {
 			t.Errorf("%s, %+v", got, s.status("q").Sinks)

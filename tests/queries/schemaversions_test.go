@@ -66,22 +66,21 @@ func TestSinksFollowNewFields(t *testing.T) {
 	for _, c := range []struct {
 		name, before, after string
 		queries             []string
-		old, new, omitted   string // rows
+		old, new            string // rows
 	}{
 		{"top", `int64 id = 1;`, `int64 id = 1; string note = 2; bytes raw = 3; double x = 4; repeated int32 more = 5;`,
 			[]string{wholeRows, `"source":{"query":"first"}`},
-			`{"id":1}`, `{"id":2,"note":"gift","raw":"/w==","x":1.5,"more":[1]}`, `{"id":2}`},
+			`{"id":1}`, `{"id":2,"note":"gift","raw":"/w==","x":1.5,"more":[1]}`},
 		{"nested", fmt.Sprintf(nested, ""), fmt.Sprintf(nested, "string note = 2;"),
 			[]string{wholeRows, wholeSQLRows, wholeRows + `,"select":{"one":"one","list":"list","by":"by"}`},
 			`{"one":{"n":1},"list":[],"by":{}}`,
-			`{"one":{"n":2,"note":"a"},"list":[{"n":3,"note":"b"}],"by":{"k":{"n":4,"note":"c"}}}`,
-			`{"one":{"n":2},"list":[{"n":3}],"by":{"k":{"n":4}}}`},
+			`{"one":{"n":2,"note":"a"},"list":[{"n":3,"note":"b"}],"by":{"k":{"n":4,"note":"c"}}}`},
 		{"message", `int64 id = 1;`, `int64 id = 1; P note = 2; message P { string text = 1; }`, []string{wholeRows},
-			`{"id":1}`, `{"id":2,"note":{"text":"a"}}`, `{"id":2}`},
+			`{"id":1}`, `{"id":2,"note":{"text":"a"}}`},
 	} {
 		for i, query := range c.queries {
 			for _, format := range []string{codecs.FormatAvro, codecs.FormatProtobuf} {
-				for _, how := range []string{"registers", "keeps types", "refused", "chosen"} {
+				for _, how := range []string{"registers", "plain types", "refused", "chosen"} {
 					inVirtualTime(t, fmt.Sprint(c.name, "/", i, "/", format, "/", how), func(t *testing.T) {
 						s := newPassScene(t, codecs.FormatProtobuf, protoOf(c.before))
 						s.create(`{"name":"first",` + wholeRows + `}`)
@@ -91,24 +90,23 @@ func TestSinksFollowNewFields(t *testing.T) {
 							v, _ := s.registry.At("seed-value", registry.Latest)
 							s.registry.Share("out-value", v.Schema.ID)
 							sink += `,"schema":"out-value"`
-						} else if how == "keeps types" {
-							sink += `,"keep_types":true`
+						} else if how == "plain types" {
+							sink += `,"keep_types":false`
 						}
 						s.create(`{"name":"q",` + query + sink + `}}`)
 						s.send(c.old)
 						s.register("in", protoOf(c.after))
-						want, versions, warning := c.new, 2, ""
+						want, versions, warning := []string{c.old, c.new, c.new, c.new}, 2, ""
 						if how == "refused" || how == "chosen" {
-							want, versions, warning = c.omitted, 1, `has left out "note"`
+							want, versions, warning = want[:1], 1, `note": the schema`
 						}
 						if how == "refused" {
 							s.registry.Refuse("not forward compatible")
 						}
 						s.send(c.new)
 						s.restart("two")
-						s.wantWarning(warning)
 						s.send(c.new, c.new)
-						querytest.WantRows(t, "rows", s.sinkRows(), c.old, want, want, want)
+						querytest.WantRows(t, "rows", s.sinkRows(), want...)
 						s.wantSinkVersions(versions)
 						s.wantWarning(warning)
 					})
@@ -168,7 +166,7 @@ func TestRefusedWiderTypeSkipsOnlyItsRows(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newPassScene(t, codecs.FormatAvro, avroRecordOf(`{"name":"v","type":"long"}`))
-		s.create(`{"name":"q",` + wholeRows + `,"sink":{"topic":"out","format":"avro"}}`)
+		s.create(`{"name":"q",` + wholeRows + `,"sink":{"topic":"out","format":"avro"}` + withErrorTopic + `}`)
 		s.register("in", avroRecordOf(`{"name":"v","type":"double"}`))
 		s.registry.Refuse("not forward compatible")
 		s.send(`{"v":1.5}`, `{"v":2}`, `{"v":2.5}`)
@@ -177,7 +175,7 @@ func TestRefusedWiderTypeSkipsOnlyItsRows(t *testing.T) {
 	})
 }
 
-// TestAdviceForARefusedWiderType: the warning has the reason of the registry, also after a restart that is too early.
+// TestAdviceForARefusedWiderType: the status has the reason of the registry, until the subject accepts the version.
 func TestAdviceForARefusedWiderType(t *testing.T) {
 	t.Parallel()
 	for _, format := range []string{codecs.FormatAvro, codecs.FormatProtobuf} {
@@ -187,12 +185,8 @@ func TestAdviceForARefusedWiderType(t *testing.T) {
 			s.register("in", avroRecordOf(`{"name":"v","type":"double"}`))
 			s.registry.Refuse("the type has changed")
 			s.send(`{"v":1.5}`)
-			for _, refusals := range [][]string{{"the type has changed"}, nil} {
-				s.wantWarning(`"out-value": the type has changed; to write such rows, let the subject accept that version`)
-				s.registry.Refuse(refusals...)
-				s.must(s.restartAnyway)
-				s.send()
-			}
+			s.wantWarning(`"out-value": the type has changed; change the target`)
+			s.registry.Refuse()
 			querytest.WantRows(t, "rows", s.sinkRows(), `{"v":1.5}`)
 			s.wantWarning("")
 		})
@@ -294,7 +288,7 @@ func TestReplacementKeepsTheOnlyMessage(t *testing.T) {
 	})
 }
 
-// TestProtobufSinkFollowsNulls: a field that gains a null becomes optional. If it cannot, the null is written as 0.
+// TestProtobufSinkFollowsNulls: a field that gains a null becomes optional. If it cannot, the sink waits.
 func TestProtobufSinkFollowsNulls(t *testing.T) {
 	t.Parallel()
 	const plain, nested = `%s`, `{"type":"record","name":"P","fields":[{"name":"v","type":%s}]}`
@@ -311,16 +305,19 @@ func TestProtobufSinkFollowsNulls(t *testing.T) {
 			s.create(named("q", wholeRows+`,"sink":{"topic":"out","format":"protobuf"}`))
 			s.send(one)
 			s.register("in", schema(`["null","long"]`))
-			unset, versions := strings.Replace(null, `"v":null`, "", 1), 2
+			unset := strings.Replace(null, `"v":null`, "", 1)
 			if c.isRefused {
 				s.registry.Refuse("not allowed")
-				unset, versions = zero, 1
 			}
 			s.send(null, zero)
+			if c.isRefused {
+				s.wantWarning("null where the schema has no presence")
+				s.registry.Refuse()
+			}
 			s.restart("two")
 			s.send(null, zero)
 			s.wantWarning("")
-			s.wantSinkVersions(versions)
+			s.wantSinkVersions(2)
 			querytest.WantRows(t, "rows", s.sinkRows(), one, unset, zero, unset, zero)
 		})
 	}

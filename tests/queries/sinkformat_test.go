@@ -73,7 +73,7 @@ func TestSinkFormatManaged(t *testing.T) {
 		sinks := b.Sinks()
 		options := func(c *manage.ManagerConfig) { c.Formats, c.Sinks = formats.New(registry), sinks }
 		m := startManager(t, b, "one", options)
-		m.create(`{"name":"q","source":{"topic":"in"},"select":{"k":"k","w":"w"},"sink":{"topic":"out","format":"avro"}}`)
+		m.create(`{"name":"q","source":{"topic":"in"},"select":{"k":"k","w":"w"},"sink":{"topic":"out","format":"avro"}` + withErrorTopic + `}`)
 		registry.Put("out-value", "AVRO", strings.Replace(outAvro, `"int"`, `"long"`, 1))
 		m.status("q")
 		m.stop()
@@ -81,7 +81,7 @@ func TestSinkFormatManaged(t *testing.T) {
 		querytest.Append(t, b, 0, `{"k":"c","w":3}`)
 		s := m.status("q")
 		m.stop()
-		if len(s.Sinks) != 1 || s.Sinks[0].Written != 2 || s.Sinks[0].Skipped != 1 || s.Sinks[0].LastSkip == nil || s.Sinks[0].LastSkip.Offset != 1 {
+		if len(s.Sinks) != 2 || s.Sinks[0].Written != 2 || s.Sinks[0].Skipped != 1 || s.Sinks[0].LastSkip == nil || s.Sinks[0].LastSkip.Offset != 1 {
 			t.Errorf("sinks %+v", s.Sinks)
 		}
 		got := querytest.Records(t, b, "out", 0)

@@ -101,7 +101,7 @@ func TestSinkSchemas(t *testing.T) {
 			"avro":     `{"type":"record","name":"out_d","fields":[` + c.avro + `]}`,
 			"protobuf": `syntax = "proto3"; message out_d { ` + c.proto + ` }`,
 		} {
-			spec := `{"name":"q",` + c.spec + `,"sink":{"topic":"out.d","format":"` + format + `"}}`
+			spec := `{"name":"q",` + c.spec + `,"sink":{"topic":"out.d","format":"` + format + `","keep_types":false}}`
 			_, registry, names := sinkSchemas(t)
 			for range 2 { // it exists in the second round
 				if got, problems := generatedSchema(t, names, registry, spec); got != want {
@@ -153,7 +153,7 @@ func TestSinkSchemaEvolves(t *testing.T) {
 			`the schema out-value gets a new version, which adds the field "n"`, ""},
 		{"a new member that is refused", `{"name":"k","type":"string"}`, `"k":"k","n":"n"`, true, "", "", `is not compatible with the earlier versions of "out-value": so it is`},
 		{"null", `{"name":"k","type":"boolean"}`, `"k":"ok"`, false, `{"name":"k","type":["null","boolean"],"default":null}`, `it may be null`, ""},
-		{"null that is refused", `{"name":"k","type":"boolean"}`, `"k":"ok"`, true, "", ` are skipped: field "k": it may be null`, ""},
+		{"null that is refused", `{"name":"k","type":"boolean"}`, `"k":"ok"`, true, "", `: field "k": it may be null`, ""},
 	} {
 		_, registry, names := sinkSchemas(t)
 		registry.Put("out-value", "AVRO", strings.Replace(out, "%", c.before, 1))

@@ -17,7 +17,7 @@ import (
 
 func kvManager(t *testing.T, b *fakebus.Bus, spaces *fakebus.Spaces, owner string) *managed {
 	t.Helper()
-	return startManager(t, b, owner, func(c *manage.ManagerConfig) { c.Spaces = spaces })
+	return startManager(t, b, owner, func(c *manage.ManagerConfig) { c.Spaces, c.Sinks = spaces, b.Sinks() })
 }
 
 // TestKVSinkOfAQuery checks the keys, the skipped rows, and what remains after the query is deleted.
@@ -29,7 +29,7 @@ func TestKVSinkOfAQuery(t *testing.T) {
 			`{"i":6,"k":"big","j":"` + strings.Repeat("x", 200) + `"}`, `broken`, `{"i":7,"k":true,"j":{"z":1}}`, `{"i":8,"k":"","j":""}`,
 		})
 		m := kvManager(t, b, &fakebus.Spaces{}, "one")
-		m.create(`{"name":"q","source":{"topic":"in"},"sink":{"kv":"ns","key":["k","j"],"ttl_ms":5000}}`)
+		m.create(`{"name":"q","source":{"topic":"in"},"sink":{"kv":"ns","key":["k","j"],"ttl_ms":5000}` + withErrorTopic + `}`)
 		want := map[string]string{
 			"a/x": `{"i":2,"k":"a","j":"x"}`, "a%2Fb%25/7.5": `{"i":5,"k":"a/b%","j":7.5}`, `true/{"z":1}`: `{"i":7,"k":true,"j":{"z":1}}`,
 			"/": `{"i":8,"k":"","j":""}`,
@@ -48,7 +48,7 @@ func TestKVSinkOfAQuery(t *testing.T) {
 			t.Errorf("ttl %d", doc.TTLMs)
 		}
 		s := m.status("q")
-		if len(s.Sinks) != 1 || s.Sinks[0].Kind != "kv" || s.Sinks[0].Name != "ns" || s.Sinks[0].Written != 5 || s.Sinks[0].Skipped != 3 || s.Rows.Out != 8 ||
+		if len(s.Sinks) != 2 || s.Sinks[0].Kind != "kv" || s.Sinks[0].Name != "ns" || s.Sinks[0].Written != 5 || s.Sinks[0].Skipped != 3 || s.Rows.Out != 8 ||
 			*s.Sinks[0].LastSkip != (sink.Skip{Offset: 5, Reason: "the value is too large"}) || s.Sinks[0].Error != "" || s.State != stateRunning {
 			t.Errorf("status %+v", s)
 		}

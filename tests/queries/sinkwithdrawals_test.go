@@ -33,7 +33,7 @@ func TestWithdrawalsOfAlerts(t *testing.T) {
 		{sink: `"webhook":"URL","withdrawals":true`, want: "[1,2,3] [-1,-2,4] [-4]"},
 		{sink: `"webhook":"URL","withdrawals":false`, want: "[1,2,3] [4]"},
 		{sink: `"webhook":"URL","withdrawals":false,"batch":1`, want: "1 2 3 4"},
-		{sink: `"webhook":"URL/refuses","withdrawals":false`, want: "[1,2,3] [4]", skipped: 4},
+		{sink: `"webhook":"URL/refuses","withdrawals":false`, want: "[1,2,3] [1] [2] [3] [4]", skipped: 4},
 	} {
 		t.Run(c.sink, func(t *testing.T) {
 			bodies := make(chan string, 100)

@@ -114,7 +114,7 @@ func testConstraints(
 		s.send(false, below(100), `"id"`)
 		s.wantView(3)
 		database.Query(t, "create table lines (id bigint references "+table+"); insert into lines values (2)")
-		s.send(true, below(15), `"id"`)
+		s.send(true, below(15)+withErrorTopic, `"id"`)
 		s.wantView(1, `{"id":2,"v":20}`)
 		if dead, err := fetchtest.DeadLetters(s.Logs, "q", 0, 10); err != nil || len(dead.Rows) != 1 || !strings.Contains(string(dead.Rows[0]), "foreign key") {
 			t.Errorf("the dead letters are %s, %v", dead.Rows, err)
@@ -130,7 +130,7 @@ func testConstraints(
 			"grant all on own.leat_sinks, "+table+" to writer")
 		runSweepCase(s, sweepCases["rebuild"])
 		database.Query(t, "revoke delete on "+table+" from writer")
-		s.send(true, below(25), `"id"`)
+		s.send(true, below(25)+withErrorTopic, `"id"`)
 		s.wantView(2, foreignRow, `{"id":3,"v":30}`)
 		if status, err := s.Status.Get(s.t.Context(), "q"); err != nil || status.Sinks[0].Skipped != 1 {
 			t.Errorf("the status is %+v, %v", status, err)

@@ -160,7 +160,7 @@ func (s *swept) quiet() {
 		st, err := s.Status.Get(s.t.Context(), "q")
 		return err == nil && !q.NeedsSweep() && st.Rebuild == nil && len(st.Partitions) > 0 &&
 			!slices.ContainsFunc(st.Partitions, func(p status.PartitionStatus) bool { return p.Lag > 0 }) &&
-			len(st.Sinks) == 1 && st.Sinks[0].Lag == 0
+			len(st.Sinks) > 0 && st.Sinks[0].Lag == 0
 	})
 }
 

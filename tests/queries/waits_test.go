@@ -242,7 +242,7 @@ func TestSkippedRowsAreAWarning(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"i":1,"k":"a"}`, `{"i":2,"k":null}`})
 		m := kvManager(t, b, &fakebus.Spaces{}, "one")
 		defer m.stop()
-		m.create(`{"name":"q","source":{"topic":"in"},"sink":{"kv":"ns","key":"k"}}`)
+		m.create(`{"name":"q","source":{"topic":"in"},"sink":{"kv":"ns","key":"k"}` + withErrorTopic + `}`)
 		if w := m.status("q").Warnings; len(w) != 1 || !strings.Contains(w[0], "skipped 1 of its rows") ||
 			!strings.Contains(w[0], "k is part of the key, and cannot be null") || !strings.Contains(w[0], "state=rebuild") {
 			t.Fatalf("warnings %q", w)

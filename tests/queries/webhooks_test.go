@@ -1,8 +1,12 @@
 package queries
 
 import (
+	"cmp"
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -42,8 +46,8 @@ func (r *receiver) answer(status int) (requests int) {
 	return requests
 }
 
-// TestWebhookRetries: a webhook waits as long as its receiver asks. Transient refusals turn rows into dead letters only
-// if they persist.
+// TestWebhookRetries: a webhook waits as long as its receiver asks. It gives up no row because of a status that
+// is not about the body.
 func TestWebhookRetries(t *testing.T) {
 	t.Parallel()
 	to := &receiver{status: http.StatusTooManyRequests}
@@ -76,22 +80,85 @@ func TestWebhookRetries(t *testing.T) {
 		if s := m.status("q").Sinks[0]; s.Written != 1 || s.Skipped != 0 || s.Error != "" {
 			t.Errorf("after a short refusal: %+v", s)
 		}
-		to.answer(http.StatusForbidden)
 		querytest.Append(t, b, 0, `{"a":2}`)
-		pass(6 * time.Minute)
-		if s := m.status("q").Sinks[0]; s.Written != 1 || s.Skipped != 1 {
-			t.Errorf("after a long refusal: %+v", s)
+		for _, status := range []int{401, 403, 404, 405, 409, 410, 415} {
+			to.answer(status)
+			pass(6 * time.Minute)
 		}
-		to.answer(http.StatusForbidden)
-		querytest.Append(t, b, 0, `{"a":3}`)
+		to.answer(http.StatusOK)
 		pass(10 * time.Second)
-		if s := m.status("q").Sinks[0]; s.Skipped != 2 || to.answer(http.StatusOK) != 1 {
-			t.Errorf("a row after a long refusal: %+v", s)
+		if s := m.status("q").Sinks[0]; s.Written != 2 || s.Skipped != 0 {
+			t.Errorf("after long refusals: %+v", s)
 		}
 		m.must(m.Changes.Delete)
 		checkClean(t, b)
 		m.stop()
 	})
+}
+
+// TestWebhookSplitsRefusedBatches: only the rows at fault become dead letters, and at most nine in a row.
+func TestWebhookSplitsRefusedBatches(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		status, maxRows  int
+		bad              []int
+		options          string
+		written, skipped int
+	}{
+		{400, 100, []int{2}, "", 29, 1},
+		{422, 100, []int{0, 7, 8, 29}, "", 26, 4},
+		{413, 4, nil, "", 30, 0},
+		{400, 100, []int{1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 12}, "", 19, 11},
+		{400, 0, nil, "", 0, 9},
+		{400, 0, nil, withErrorTopic, 0, 30},
+		{400, 100, []int{2}, `,"on_error":"stop"`, 2, 0},
+	} {
+		var mu sync.Mutex
+		var arrived []int
+		bodies := map[string]string{}
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			mu.Lock()
+			defer mu.Unlock()
+			w.Header().Set("Connection", "close")
+			var rows []struct{ A int }
+			if err := json.NewDecoder(r.Body).Decode(&rows); err != nil {
+				t.Error(err)
+			}
+			key := r.Header.Get("Idempotency-Key")
+			if bodies[key] = cmp.Or(bodies[key], fmt.Sprint(rows)); bodies[key] != fmt.Sprint(rows) {
+				t.Errorf("the key %s of %s is used for %v", key, bodies[key], rows)
+			}
+			if len(rows) > c.maxRows || slices.ContainsFunc(rows, func(r struct{ A int }) bool { return slices.Contains(c.bad, r.A) }) {
+				w.WriteHeader(c.status)
+				return
+			}
+			for _, row := range rows {
+				arrived = append(arrived, row.A)
+			}
+		}))
+		defer server.Close()
+		allowed, err := webhook.ParseReceivers(server.Listener.Addr().String(), "", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Test(t, func(t *testing.T) {
+			var rows []string
+			for a := range 30 {
+				rows = append(rows, fmt.Sprintf(`{"a":%d}`, a))
+			}
+			b := querytest.Bus(t, rows)
+			m := startManager(t, b, "one", withWebhooks(b, allowed))
+			defer m.stop()
+			m.create(`{"name":"q","source":{"topic":"in"},"sink":{"webhook":"` + server.URL + `"}` + c.options + `}`)
+			time.Sleep(time.Minute)
+			s := m.status("q").Sinks[0]
+			mu.Lock()
+			defer mu.Unlock()
+			if len(arrived) != c.written || !slices.IsSorted(arrived) || int(s.Written) != c.written || int(s.Skipped) != c.skipped {
+				t.Errorf("%+v: %v have arrived; %+v", c, arrived, s)
+			}
+		})
+	}
 }
 
 // TestSecretOfAnOldQuery: a query keeps a secret that new queries may not use, even when its spec is resent or changed.

@@ -21,6 +21,8 @@ func copyToKafka(members string) string {
 	return `"source":{"topic":"in"},"sink":{"kafka":"prod","topic":"out"` + members + `}`
 }
 
+const withErrorTopic = `,"on_error":{"topic":"errors"}`
+
 // kafkaHop is the time that a message takes between a node and the broker, in tests that interrupt a transaction.
 const kafkaHop = 20 * time.Millisecond
 
@@ -42,7 +44,7 @@ func TestKafkaSinkCrashes(t *testing.T) {
 	testKafkaPair(t, 1, func(t *testing.T, p kafkaPair) {
 		p.kafka.CreateTopic("out", 1)
 		p.setTopicConfig("out", "max.message.bytes", "1000")
-		simquery.Create(p.Cluster, "q", copyToKafka(""))
+		simquery.Create(p.Cluster, "q", copyToKafka("")+withErrorTopic)
 		other, err := kafkaclient.NewTransactor(p.kafka, p.kafka.Admin, "other", time.Minute)
 		p.Must(err)
 		p.setTopicConfig("leat_sinks", "cleanup.policy", "delete") // the records of other have no key
@@ -129,7 +131,7 @@ func TestKafkaSinkPause(t *testing.T) {
 
 func TestKafkaSinkLargeRows(t *testing.T) {
 	testKafkaPair(t, 1, func(t *testing.T, p kafkaPair) {
-		simquery.Create(p.Cluster, "q", copyToKafka(""))
+		simquery.Create(p.Cluster, "q", copyToKafka("")+withErrorTopic)
 		want := []string{p.rowOfSize(3000)}
 		p.produce(want...)
 		p.awaitWritten("q", 1)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -167,7 +168,7 @@ func TestKafkaSinkMessage(t *testing.T) {
 		p.kafka.CreateTopic("out", 1)
 		p.kafka.Admin.Retry("POST", "/subjects/out-value/versions", fmt.Sprintf(`{"schemaType":"PROTOBUF","schema":%q}`,
 			`syntax = "proto3"; message First { string a = 1; } message Second { int32 id = 1; }`))
-		simquery.Create(p.Cluster, "q", copyToKafka(`,"format":"protobuf","message":"Second"`))
+		simquery.Create(p.Cluster, "q", copyToKafka(`,"format":"protobuf","message":"Second"`)+withErrorTopic)
 		p.produce(`{"id":"seven"}`, `{"id":7}`)
 		p.awaitWritten("q", 2)
 		p.expectValues("out", []string{framed(p.latestID("out-value"), "\x02\x02\x08\x07")})
@@ -175,7 +176,7 @@ func TestKafkaSinkMessage(t *testing.T) {
 	})
 }
 
-// TestKafkaSinkFollowsNewFields: a new field gets a schema version, or is left out if the registry refuses one.
+// TestKafkaSinkFollowsNewFields: a new field gets a schema version, for which the sink waits.
 func TestKafkaSinkFollowsNewFields(t *testing.T) {
 	testKafkaPair(t, 1, func(t *testing.T, p kafkaPair) {
 		const produce = "/broker/topics/in/produce-ndjson?subject=in-value"
@@ -192,8 +193,9 @@ func TestKafkaSinkFollowsNewFields(t *testing.T) {
 		p.kafka.Admin.Retry("PUT", "/mode/out-value", `{"mode":"READONLY"}`)
 		register("string note = 2; string more = 3;")
 		p.Admin.Retry("POST", produce, `{"id":2,"note":"b","more":"c"}`)
+		p.awaitSink("q", "waits", func(s sinkStatus) bool { return strings.Contains(s.Error, `"more"`) })
+		p.kafka.Admin.Retry("PUT", "/mode/out-value", `{"mode":"READWRITE"}`)
 		p.awaitWritten("q", 2)
-		p.awaitDecoded("out", `{"id":1}={"id":1,"note":"a"}`, `{"id":2}={"id":2,"note":"b"}`)
-		expectAnswer(t, p.Admin.Call("GET", "/queries/q", ""), 200, `has left out "more"`)
+		p.awaitDecoded("out", `{"id":1}={"id":1,"note":"a"}`, `{"id":2}={"id":2,"note":"b","more":"c"}`)
 	})
 }

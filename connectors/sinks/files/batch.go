@@ -21,7 +21,7 @@ import (
 
 // Estimates of the memory of a batch, in bytes.
 const (
-	rowMemory, fileMemory = 32, 160 // beside the text of the row and the name of the folder
+	rowMemory, fileMemory = 40, 160 // beside the text of the row and the name of the folder
 	minBatchMemory        = 4 << 20
 	arenaBytes            = 256 << 10
 )
@@ -38,9 +38,10 @@ type fileBatch struct {
 
 // fileRows has the rows of one file.
 type fileRows struct {
-	folder string     // below that of the sink, with a slash at the end; "" without "partition_by"
-	first  log.Offset // of its first row, as in the name
-	rows   [][]byte
+	folder  string     // below that of the sink, with a slash at the end; "" without "partition_by"
+	first   log.Offset // of its first row, as in the name
+	rows    [][]byte
+	offsets []log.Offset // of rows, like first
 	// without has the types of the members that only the folders have, for the metadata of Parquet; otherwise "".
 	without string
 }
@@ -74,6 +75,7 @@ func (b *fileBatch) add(s *splitter, folder, row []byte, offset log.Offset) {
 	}
 	b.arena = append(b.arena, row...)
 	file.rows = append(file.rows, b.arena[len(b.arena)-len(row):])
+	file.offsets = append(file.offsets, offset)
 	b.memory += rowMemory
 }
 

@@ -110,18 +110,26 @@ func (d *options) layout(s *parquetfile.Schema) map[string]string {
 	return types
 }
 
-// declare adds the members whose types are known without rows.
-func (t *writer) declare(ctx context.Context) error {
+// plannedFields returns what the plan knows about the members of the rows in files.
+func (t *writer) plannedFields(ctx context.Context) ([]codecs.TypeField, error) {
 	row, err := t.RowType(ctx)
 	switch {
 	case ctx.Err() != nil:
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	case fault.Retryable(err):
-		return err
+		return nil, err
 	case err != nil: // the query can no longer run, for example without its topic, but its rows can be written
 		row = &codecs.Type{}
 	}
-	known := t.fieldsInFiles(row.Fields)
+	return t.fieldsInFiles(row.Fields), nil
+}
+
+// declare adds the members whose types are known without rows.
+func (t *writer) declare(ctx context.Context) error {
+	known, err := t.plannedFields(ctx)
+	if err != nil {
+		return err
+	}
 	names := make([]codecs.TypeField, len(known)) // the columns have the order of the members
 	for i, f := range known {
 		names[i].Name = f.Name

@@ -20,8 +20,9 @@ type fileEncoder func(file *fileRows) (write func(io.Writer) error, err error)
 
 const textBufferBytes = 64 << 10
 
-// newEncoder returns the encoder for the recorded batch.
-func (t *writer) newEncoder() fileEncoder {
+// newEncoder returns the encoder for the recorded batch. If unfit is not nil, the encoder notes there the rows that
+// have to be refused, and returns errUnfit for their files.
+func (t *writer) newEncoder(unfit *unfitRows) fileEncoder {
 	switch t.format {
 	case formatNDJSON:
 		return encodeLines
@@ -29,7 +30,12 @@ func (t *writer) newEncoder() fileEncoder {
 		return t.encodeTable
 	}
 	w := parquetfile.NewWriter(io.Discard, &t.saved.Columns, parquetfile.Options{
-		Rest: true, Without: t.partitionBy, Compression: t.compression, Misfit: t.saved.Columns.Widen,
+		Rest: true, Without: t.partitionBy, Compression: t.compression,
+		Misfit: func(row, rest []byte) {
+			if !unfit.note(row, rest) {
+				t.saved.Columns.Widen(rest)
+			}
+		},
 	})
 	return func(file *fileRows) (func(io.Writer) error, error) {
 		var content bytes.Buffer
@@ -44,6 +50,9 @@ func (t *writer) newEncoder() fileEncoder {
 			}
 		}
 		err := w.Close()
+		if err == nil && unfit != nil && len(unfit.reasons) > 0 {
+			return nil, errUnfit
+		}
 		t.saved.Misfits = w.Misfits
 		return func(to io.Writer) error {
 			_, err := to.Write(content.Bytes())

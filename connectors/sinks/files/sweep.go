@@ -197,7 +197,7 @@ func (t *writer) writeDeletions(
 		if repeated {
 			t.deleteUnfinished(ctx, full.files)
 		}
-		return t.put(ctx, t.newEncoder(), full.files)
+		return t.put(ctx, t.newEncoder(nil), full.files)
 	}
 	err = s.Each(ctx, stale, func(_ *sink.Version, rows []sink.SweptRow) error {
 		for _, r := range rows {

@@ -2,6 +2,7 @@ package files
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -27,6 +28,9 @@ type progress struct {
 	Base   log.Offset  `json:"base,omitempty"`
 	Sweep  *filesSweep `json:"sweep,omitempty"`
 	Sealed bool        `json:"sealed,omitempty"` // the query has been restarted
+	// Skipped counts the rows up to LastSkip that have become dead letters.
+	Skipped  int64      `json:"skipped,omitempty"`
+	LastSkip *sink.Skip `json:"last_skip,omitempty"`
 	sink.Lineage
 	filesColumns
 	filesRun
@@ -273,9 +277,21 @@ func (t *writer) finish(ctx context.Context, b *fileBatch) error {
 	}
 	t.Memory.Add(int64(b.memory))
 	defer t.Memory.Release(int64(b.memory))
-	encoder := t.newEncoder()
+	unfit, err := t.newUnfitRows(ctx)
+	if err != nil {
+		return err
+	}
+	encoder := t.newEncoder(unfit)
 	for files := range slices.Chunk(b.files[t.saved.Files:], filesPerStep) {
-		if err := t.put(ctx, encoder, files); err != nil {
+		misfits := t.saved.Misfits
+		err := t.put(ctx, encoder, files)
+		if errors.Is(err, errUnfit) {
+			err = t.refuseUnfit(ctx, b, encoder, unfit)
+			if t.saved.Misfits = misfits; err == nil {
+				err = t.put(ctx, encoder, files)
+			}
+		}
+		if err != nil {
 			return err
 		}
 		if t.saved.Files += len(files); t.saved.Files == len(b.files) {
@@ -294,6 +310,9 @@ func (t *writer) put(ctx context.Context, encode fileEncoder, files []*fileRows)
 	uploads, ctx := errgroup.WithContext(ctx)
 	uploads.SetLimit(filesAtOnce)
 	for _, file := range files {
+		if len(file.rows) == 0 { // all of them are dead letters
+			continue
+		}
 		name := t.fileName(file)
 		write, err := encode(file)
 		if err != nil {

@@ -66,7 +66,7 @@ func readTarget(r *spec.Reader, n *spec.Node) sink.Target {
 	if topic == kafkaconn.DefaultPositionsTopic {
 		r.Invalid(n.Member("topic"), reservedTopic, topic)
 	}
-	t := sink.Target{Kind: "kafka", Connection: connection, Format: codecs.FormatSpec{Topic: topic}, Refuses: true}
+	t := sink.Target{Kind: "kafka", Connection: connection, Format: codecs.FormatSpec{Topic: topic}, Remote: true}
 	if connection != "" && topic != "" {
 		t.Name = t.Qualified(topic)
 	}

@@ -35,11 +35,13 @@ func (w *writer) tryBatch(ctx context.Context, to log.Offset) error {
 			return w.connect(ctx)
 		}
 	}
-	switch {
-	case b.Next == w.next:
+	if b.Next == w.next {
 		return waits(w.encoder.Unblock(ctx, w.next, to))
-	case w.StopOnError && b.Skipped != nil:
-		return cmp.Or(w.Rest(ctx), sink.ErrStopped(b.Skipped[0].Offset, b.Skipped[0].Reason))
+	}
+	if b.Skipped != nil {
+		if err := w.Refuse(b.Skipped[0]); err != nil {
+			return cmp.Or(w.Rest(ctx), err)
+		}
 	}
 	err = w.commit(ctx, b)
 	if !errors.Is(err, errTooLarge) {
@@ -52,7 +54,7 @@ func (w *writer) tryBatch(ctx context.Context, to log.Offset) error {
 	return w.connect(ctx)
 }
 
-// collect encodes the next rows before to. With StopOnError, a batch that skips a row begins with it.
+// collect encodes the next rows before to. Unless the sink may pass a refused row, a batch can only begin with one.
 func (w *writer) collect(ctx context.Context, to log.Offset) (b *batch, err error) {
 	b = &batch{sink: &w.Sink, time: w.Clock.Now()}
 	config := w.producer.config.Load()
@@ -75,7 +77,7 @@ func (w *writer) collect(ctx context.Context, to log.Offset) (b *batch, err erro
 			return false
 		case refusal == nil:
 			b.add(r)
-		case len(b.Skipped) == batchSkips || w.StopOnError && r.Offset > w.next:
+		case len(b.Skipped) == batchSkips || w.OnRefusal != sink.DeadLetter && r.Offset > w.next:
 			return false
 		default:
 			b.Skipped = append(b.Skipped, *sink.NewSkip(r.Offset, refusal))

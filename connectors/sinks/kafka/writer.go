@@ -8,7 +8,6 @@ import (
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/log"
-	"leat/queries/output"
 	"leat/queries/sink"
 	"leat/queries/sink/records"
 	"leat/queries/sink/remote"
@@ -165,20 +164,14 @@ func (w *writer) store(ctx context.Context, skipped []sink.Skip) error {
 	progress := w.Saved
 	progress.From, progress.End = w.next, w.next
 	progress.PositionsFrom = w.positionsFrom
-	progress.Omitted = w.encoder.WithOmitted(progress.Omitted)
 	var letters log.Block
-	var buf []byte
 	for _, skip := range skipped {
 		if skip.Offset < w.Saved.From {
 			continue
 		}
 		progress.Skipped++
 		progress.LastSkip = &skip
-		_, err := w.Scan(skip.Offset, skip.Offset+1, 0, &buf, nil,
-			func(_ log.Offset, values, keys [][]byte) {
-				w.AddLetter(&letters, output.Route(keys[0]), values[0], skip.Reason)
-			})
-		if err != nil {
+		if err := w.AddLetterOf(&letters, skip); err != nil {
 			return err
 		}
 	}

@@ -274,18 +274,20 @@ func TestRaisedSizeLimit(t *testing.T) {
 	})
 }
 
-func TestStopOnError(t *testing.T) {
+func TestRefusedRowIsNotPassed(t *testing.T) {
 	t.Parallel()
 	all, _ := withLargeRow()
-	withRig(t, "", all, func(t *testing.T, g *rig) {
-		g.locked(func() { g.createTopic("out", 1, smallLimit) })
-		w := g.open()
-		w.StopOnError = true
-		if err := writeTo(t.Context(), w, len(all)); fault.CodeOf(err) != "row_failed" || w.Saved.From != 3 {
-			t.Errorf("the progress is at %d, and the error is %v", w.Saved.From, err)
-		}
-		g.expectValues(all[:3]...)
-	})
+	for policy, code := range map[sink.Policy]string{sink.Stop: "row_failed", sink.Wait: sink.CodeRefused} {
+		withRig(t, "", all, func(t *testing.T, g *rig) {
+			g.locked(func() { g.createTopic("out", 1, smallLimit) })
+			w := g.open()
+			w.OnRefusal = policy
+			if err := writeTo(t.Context(), w, len(all)); fault.CodeOf(err) != code || w.Saved.From != 3 {
+				t.Errorf("the progress is at %d, and the error is %v", w.Saved.From, err)
+			}
+			g.expectValues(all[:3]...)
+		})
+	}
 }
 
 func TestCreatedTopics(t *testing.T) {

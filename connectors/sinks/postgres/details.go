@@ -63,8 +63,7 @@ func (m *rowMember) resolve(dst, value []byte, d codecs.Detail) []byte {
 		return codecs.ResolveParts(dst, value, func(dst, _, element []byte, d codecs.Detail) []byte {
 			return m.resolve(dst, element, d)
 		})
-	case d.FloatName() != "" && (c.Scalar == "float8" || c.Scalar == "float4"),
-		d.FloatName() == "NaN" && c.Scalar == sqlNumeric:
+	case d.FloatName() != "": // Postgres refuses the name if the column has no such value
 		return codecs.AppendJSONString(dst, d.FloatName())
 	case m.isDuration && c.Scalar == sqlInterval && rawjson.IsNumber(value):
 		if ms, err := strconv.ParseInt(string(value), 10, 64); err == nil { // before Postgres 15, each part has 32 bits

@@ -37,11 +37,12 @@ func testDetails(t *testing.T, database *schema) {
 	const both, intervals = at + "00756" + rest + "\n" + at + "00757" + rest, "-00:00:00.0015\n00:00:00.00075\n00:00:00.002"
 	for i, c := range []struct{ source, columns, members, want string }{
 		{"avro", "", "", both},
-		{"avro", "", `,"key":"at"`, at + rest},
-		{"avro", "", `,"key":"at","keep_types":true`, both},
-		{"avro", "at timestamp(3), clocks bigint[], x int, xs jsonb", "", at + "|{3723000}||[null]\n" + at + "|{3723000}||[null]"},
-		{"proto", "", "", "-2\n0\n2"},
-		{"proto", "", `,"keep_types":true`, intervals},
+		{"avro", "", `,"key":"at","keep_types":false`, at + rest},
+		{"avro", "", `,"key":"at"`, both},
+		{"avro", "at timestamp(3), clocks bigint[], x text, xs jsonb", "", at + "|{3723000}|NaN|[null]\n" + at + "|{3723000}|NaN|[null]"},
+		{"avro", "at timestamp, clocks time[], x int, xs float4[]", "", ""},
+		{"proto", "", `,"keep_types":false`, "-2\n0\n2"},
+		{"proto", "", "", intervals},
 		{"proto", "d interval", "", intervals},
 	} {
 		table := fmt.Sprint("t", i)

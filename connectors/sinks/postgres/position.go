@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"leat/log"
-	"leat/queries/output"
 	"leat/queries/sink"
 )
 
@@ -179,11 +178,7 @@ func (t *tableWriter) bury(ctx context.Context, rows []refusedRow, end log.Offse
 			t.AddLetter(&letters, r.Route, []byte(r.Row), r.Reason)
 			continue
 		}
-		_, err := t.Scan(r.Offset, r.Offset+1, 0, &t.buf, nil,
-			func(_ log.Offset, values, keys [][]byte) {
-				t.AddLetter(&letters, output.Route(keys[0]), values[0], r.Reason)
-			})
-		if err != nil {
+		if err := t.AddLetterOf(&letters, r.Skip); err != nil {
 			return err
 		}
 	}

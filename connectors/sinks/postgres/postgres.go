@@ -25,8 +25,8 @@ var Kind = sink.Kind{
 		{Name: "table", Doc: "the table, such as `sales` or `shop.sales`; created if missing", Value: `"${}"`},
 		{Name: "key", Doc: "an output field, or a list of them: a row replaces the one with the same key. " +
 			"Without it, all rows are added"},
-		{Name: sink.KeepTypes.Name, Value: "true",
-			Doc: "`true`: durations get `interval` columns, and times in the key [keep their microseconds](#precision)"},
+		{Name: sink.KeepTypes.Name, Value: "false",
+			Doc: "`false`: new columns for durations are `bigint`, and times in the key are cut to milliseconds"},
 	},
 	Read: readTable,
 }
@@ -42,13 +42,13 @@ func readTable(r *spec.Reader, n *spec.Node) sink.Target {
 			r.Invalid(at, `"table" has to be the name of a table, like "sales" or "shop.sales"`)
 		}
 	}
-	var format codecs.FormatSpec
+	format := codecs.FormatSpec{KeepTypes: true}
 	if m := n.Member(sink.KeepTypes.Name); m != nil {
 		format.KeepTypes = r.Flag(m)
 	}
 	return sink.Target{
 		Kind: "postgres", Name: connection + "/" + strings.Join(d.table, "."), Keys: sink.ReadKeys(r, n, spec.MaxGroupBy),
-		Columns: true, MaxName: maxColumnName, Refuses: true, Options: d, Format: format, Database: connection,
+		Columns: true, MaxName: maxColumnName, Remote: true, Options: d, Format: format, Database: connection,
 	}
 }
 
@@ -77,8 +77,8 @@ func (d *Databases) Writer(c sink.Config) sink.Writer {
 // the rows, so each row takes effect once, whatever fails. The document in the cluster follows it, for the status and
 // for trimming.
 //
-// A row that Postgres refuses is noted beside the position, and then becomes a dead letter together with a change of
-// the document. So it becomes one once, too.
+// A refused row that the sink may pass is noted beside the position, and then becomes a dead letter together with a
+// change of the document. So it becomes one once, too.
 //
 // A transaction has one batch of rows, or whole rounds if the query has them, see tableRound.
 type tableWriter struct {

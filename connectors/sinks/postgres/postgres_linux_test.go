@@ -36,7 +36,7 @@ func warehouse(t *testing.T, p *testenv.Postgres) *postgres.Databases {
 // tablePump writes the results of a query, whose rows have to be in its log, to its table.
 func tablePump(b *fakebus.Bus, p *plan.Plan, d *postgres.Databases, done context.CancelFunc) *Pump {
 	c := sinktest.Config(b, p.Sinks[0], d, done)
-	c.StopOnError = p.StopOnError
+	c.OnRefusal = PolicyOf(p.StopOnError, true)
 	c.RowType = func(context.Context) (*codecs.Type, error) { return p.Row, nil }
 	return New(c)
 }

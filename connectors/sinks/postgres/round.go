@@ -1,10 +1,12 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
+	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/sink"
 )
@@ -67,6 +69,8 @@ func (t *tableWriter) WriteRound(ctx context.Context, to log.Offset, logs *sink.
 			t.limit = int(min(log.Offset(t.limit), to-t.at)+3) / 4
 		case repeats < maxRepeats && wasAltered(err, described):
 			t.shape, repeats = nil, repeats+1
+		case fault.CodeOf(err) == sink.CodeRefused:
+			return 0, cmp.Or(t.Rest(ctx), err)
 		default:
 			return 0, t.retryable(err)
 		}
@@ -218,10 +222,9 @@ func (r *tableRound) writeBatch(ctx context.Context, tx *transaction, b *tableBa
 	if err := b.write(ctx, r.to); err != nil {
 		return err
 	}
-	refused := b.refused()
-	i := slices.IndexFunc(refused, func(row refusedRow) bool { return row.Reported == b.end })
-	if t.StopOnError && i >= 0 {
-		return sink.ErrStopped(refused[i].Offset, refused[i].Reason)
+	refused, err := t.checkRefused(b)
+	if err != nil {
+		return err
 	}
 	if err := t.noteWritten(ctx, b); err != nil {
 		return err

@@ -35,7 +35,8 @@ func TestPostgresTables(t *testing.T) {
 		"details": testDetails,
 		"pooler":  func(t *testing.T, s *schema) { testPooler(t, s, server.StartPooler(t)) },
 	}
-	for _, s := range slices.Concat(ownTables, tablesOfUsers, keyScripts, conflictScripts, conditionScripts, roundScripts) {
+	for _, s := range slices.Concat(ownTables, tablesOfUsers, keyScripts, conflictScripts, conditionScripts, roundScripts,
+		refusalScripts) {
 		tests[s.name] = s.run
 	}
 	maps.Copy(tests, roundTests)
@@ -50,6 +51,26 @@ func TestPostgresTables(t *testing.T) {
 			test(t, newSchema(t, server.Address, id))
 		})
 	}
+}
+
+// refusalScripts: without "on_error", the sink waits at a row that Postgres refuses.
+var refusalScripts = []script{
+	{"waits at a refused row", keyed("id", "v"), []step{
+		withoutOnError, sql("create table out (id bigint primary key, v bigint constraint small check (v < 5))"),
+		waits("row 1 of", `{"id":1,"v":1}`, `{"id":2,"v":9}`, `{"id":3,"v":3}`), has("1|1"),
+		sql("alter table out drop constraint small"), write(), has("1|1; 2|9; 3|3"),
+	}},
+	{"waits with a whole round", keyed("id", "v"), []step{
+		withoutOnError, inRounds, sql("create table out (id bigint primary key, v smallint)"),
+		waits("row 1 of", `{"id":1,"v":1}`, `{"id":2,"v":99999}`), has(""),
+		sql("alter table out alter v type bigint"), write(), has("1|1; 2|99999"),
+	}},
+	{"waits until a later row frees a unique value", keyed("id", "v"), []step{
+		withoutOnError, sql("create table out (id bigint primary key, v bigint unique)"), write(`{"id":1,"v":1}`),
+		waits("already exists", `{"id":2,"v":1}`), has("1|1"),
+		write(append(numbered(5000, func(int) string { return `{"id":3,"v":3}` }), `{"id":1,"v":2}`)...),
+		has("1|2; 2|1; 3|3"),
+	}},
 }
 
 // schema is the part of a database that one test uses.
@@ -128,6 +149,8 @@ type rig struct {
 	err     error // of the last attempt to write
 	rounds  bool  // each step that writes is one round
 	letters int   // dead letters that a step has expected
+
+	lacksOnError bool // otherwise refused rows become dead letters, unless the query stops
 }
 
 func newRig(t *testing.T, s *schema, query string) *rig {
@@ -192,7 +215,7 @@ func (r *rig) catchUp(t *testing.T) {
 	if r.writer == nil {
 		r.writer = Config{
 			ID: "q1", Name: "q", Shard: fakebus.DataShard, Sources: []string{"in"}, Sink: r.plan.Sinks[0], Logs: r.bus,
-			Docs: r.bus, Driver: r.connections, StopOnError: r.plan.StopOnError,
+			Docs: r.bus, Driver: r.connections, OnRefusal: PolicyOf(r.plan.StopOnError, !r.lacksOnError),
 			RowType:       func(context.Context) (*codecs.Type, error) { return r.row, nil },
 			WidestRowType: func(context.Context) (*codecs.Type, error) { return cmp.Or(r.widest, r.row), nil },
 		}.NewWriter()
@@ -239,6 +262,8 @@ func obey(t *testing.T, r *rig) {
 	}
 	r.Query(t, statement)
 }
+
+func withoutOnError(_ *testing.T, r *rig) { r.lacksOnError = true }
 
 // reopen replaces the writer, as a restart of the node does.
 func reopen(_ *testing.T, r *rig) { r.writer = nil }

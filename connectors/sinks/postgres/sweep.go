@@ -222,9 +222,12 @@ func (s *tableSweep) remove(ctx context.Context, of *sink.Sink, keys [][]byte) e
 		}
 	}
 	for _, row := range rows {
-		if row.reason != "" {
-			exist[string(row.value)] = true // so the next sweep tries again
-			s.report(row)
+		if row.reason == "" {
+			continue
+		}
+		exist[string(row.value)] = true // so the next sweep tries again
+		if err := s.report(row); err != nil {
+			return err
 		}
 	}
 	return s.table.note(ctx, s.tx, exist)
@@ -257,13 +260,14 @@ func (s *tableSweep) delete(ctx context.Context, l *tableLayout, rows []*tableRo
 	return nil
 }
 
-// report counts a deletion that Postgres has refused as a skipped row.
-func (s *tableSweep) report(row *tableRow) {
+// report treats a deletion that Postgres has refused like a refused row.
+func (s *tableSweep) report(row *tableRow) error {
 	s.skipped++
 	s.lastSkip = sink.NewSkip(s.table.at, errors.New("a row of an earlier run cannot be deleted: "+row.reason))
 	if s.letters.Count < maxSweepLetters {
 		s.table.AddLetter(&s.letters, output.AppendRoute(nil, -1), row.value, s.lastSkip.Reason)
 	}
+	return s.table.Refuse(*s.lastSkip)
 }
 
 // rewrite writes live rows again. Those that Postgres refuses have been dead letters before.

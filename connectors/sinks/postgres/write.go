@@ -18,10 +18,24 @@ const (
 	maxRepeats = 3
 )
 
-// stopError ends a transaction in which a row is refused, if the query has to fail then.
-type stopError struct{ sink.Skip }
+// stopError ends a transaction with a refused row that the sink may not pass. It wraps the error of Refuse.
+type stopError struct {
+	error
+	row log.Offset
+}
 
-func (e *stopError) Error() string { return e.Reason }
+func (e *stopError) Unwrap() error { return e.error }
+
+// checkRefused returns the result of tableBatch.refused without the outdated rows, or a stopError.
+func (t *tableWriter) checkRefused(b *tableBatch) ([]refusedRow, error) {
+	refused := slices.DeleteFunc(b.refused(), func(r refusedRow) bool { return t.IsOutdated(r.Offset) })
+	if i := slices.IndexFunc(refused, func(r refusedRow) bool { return r.Reported == b.end }); i >= 0 {
+		if err := t.Refuse(refused[i].Skip); err != nil {
+			return nil, &stopError{err, refused[i].Offset}
+		}
+	}
+	return refused, nil
+}
 
 func (t *tableWriter) Write(ctx context.Context, to log.Offset) error {
 	rows, err := t.readRows(t.at, to, t.limit)
@@ -71,7 +85,7 @@ func wasAltered(err error, described bool) bool {
 // newBatch returns a batch of the held rows in refused, followed by the rows that are not omitted. rows must not be
 // empty, but the batch may be. An attempt to write the batch leaves its outcome in the rows.
 func (t *tableWriter) newBatch(refused []refusedRow, rows []tableRow) *tableBatch {
-	b := &tableBatch{end: rows[len(rows)-1].offset + 1, holds: !t.StopOnError}
+	b := &tableBatch{end: rows[len(rows)-1].offset + 1, holds: t.OnRefusal != sink.Stop}
 	for _, r := range refused {
 		if r.Held {
 			b.rows = append(b.rows, &tableRow{
@@ -97,10 +111,10 @@ func (t *tableWriter) writeSome(ctx context.Context, rows []tableRow, to log.Off
 		switch {
 		case err == nil:
 			return nil
-		case stops && stop.Offset <= t.at:
-			return sink.ErrStopped(stop.Offset, stop.Reason)
+		case stops && stop.row <= t.at:
+			return cmp.Or(t.Rest(ctx), stop.error)
 		case stops:
-			rows = rows[:stop.Offset-t.at]
+			rows = rows[:stop.row-t.at]
 		case sqlState(err) == queryCanceled && len(rows) > 1: // statement_timeout
 			rows = rows[:(len(rows)+3)/4]
 			t.limit = len(rows)
@@ -120,7 +134,7 @@ func (t *tableWriter) transact(ctx context.Context, rows []tableRow, to log.Offs
 	if b.tableLayout, err = t.prepare(ctx, b.rows); err != nil {
 		return err
 	}
-	err = inTransaction(ctx, t.pool, func(tx *transaction) error {
+	err = inTransaction(ctx, t.pool, func(tx *transaction) (err error) {
 		if err := t.lockPosition(ctx, tx); err != nil {
 			return err
 		}
@@ -133,9 +147,8 @@ func (t *tableWriter) transact(ctx context.Context, rows []tableRow, to log.Offs
 		if err := b.shape.confirm(ctx, tx, t.table); err != nil {
 			return err
 		}
-		refused = b.refused()
-		if i := slices.IndexFunc(refused, func(r refusedRow) bool { return r.Offset >= t.at }); t.StopOnError && i >= 0 {
-			return &stopError{refused[i].Skip}
+		if refused, err = t.checkRefused(b); err != nil {
+			return err
 		}
 		if err := t.noteWritten(ctx, b); err != nil {
 			return err

@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -29,20 +30,7 @@ type delivery struct {
 	body []byte
 }
 
-const (
-	// patience is how long a request is repeated after refusals that may pass: 401, 403 and 404 are also the answers of a
-	// receiver that is being replaced, or whose keys are changing.
-	patience = 5 * time.Minute
-	maxWait  = time.Hour // a longer Retry-After counts as this
-)
-
-// lasts notes a refusal that may pass, and reports whether the request is repeated.
-func lasts(p *sink.Patience, now time.Time) bool {
-	if p.Refused.IsZero() {
-		p.Refused = now
-	}
-	return now.Sub(p.Refused) < patience
-}
+const maxWait = time.Hour // a longer Retry-After counts as this
 
 const (
 	headerContentType = "Content-Type"
@@ -56,11 +44,11 @@ const (
 	headerStandardSignature = "Webhook-Signature"
 )
 
-// post sends a request. refusal is the response of a receiver that permanently refuses it, "" if it was accepted. After
+// post sends a request. refusal is the response of a receiver that objects to the body, "" if it was accepted. After
 // an error the same request may be sent again, once p.Wait is over.
 func (r *Receivers) post(ctx context.Context, w *options, d delivery, p *sink.Patience) (refusal string, err error) {
 	p.Wait = 0
-	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(w.Timeout, r.timeout))
 	defer cancel()
 	to, err := r.endpointOf(w)
 	if err != nil {
@@ -96,17 +84,6 @@ func (r *Receivers) post(ctx context.Context, w *options, d delivery, p *sink.Pa
 	defer response.Body.Close()
 	answer, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes)) // only the status matters
 	status := response.StatusCode
-	again := status/100 != 4 && status/100 != 2
-	switch status {
-	case http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound:
-		again = lasts(p, d.at)
-	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests:
-		again = true
-	default:
-		if !again {
-			p.Refused = time.Time{}
-		}
-	}
 	if status/100 == 2 {
 		return "", nil
 	}
@@ -115,7 +92,8 @@ func (r *Receivers) post(ctx context.Context, w *options, d delivery, p *sink.Pa
 		text += ": " + said
 	}
 	text = output.Truncate(to.redact(text), output.MaxReasonBytes)
-	if !again {
+	switch status {
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
 		return text, nil
 	}
 	if p.Wait = retryAfter(response.Header.Get("Retry-After"), d.at); p.Wait > 0 {
@@ -139,16 +117,25 @@ func (d *delivery) sign(header http.Header, secret string) {
 	header.Set(headerSignature, "sha256="+hex.EncodeToString(authenticate(secret, string(d.body))))
 	id := strings.ReplaceAll(d.key, ".", "_") // a dot separates the signed parts
 	at := strconv.FormatInt(d.at.Unix(), 10)
-	key := secret
-	if encoded, found := strings.CutPrefix(secret, "whsec_"); found {
-		if raw, err := base64.StdEncoding.DecodeString(encoded); err == nil {
-			key = string(raw)
-		}
-	}
+	key, _ := signingKey(secret)
 	header.Set(headerStandardID, id)
 	header.Set(headerStandardTime, at)
 	header.Set(headerStandardSignature,
 		"v1,"+base64.StdEncoding.EncodeToString(authenticate(key, id+"."+at+"."+string(d.body))))
+}
+
+// signingKey returns the key of Standard Webhooks for a secret. Like its libraries, it does not insist on the padding.
+// If the secret is malformed or asymmetric, ok is false, and the key is its text.
+func signingKey(secret string) (key string, ok bool) {
+	encoded, found := strings.CutPrefix(secret, "whsec_")
+	if !found {
+		return secret, !strings.HasPrefix(secret, "whsk_")
+	}
+	raw, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "= \t\r\n"))
+	if err != nil {
+		return secret, false
+	}
+	return string(raw), true
 }
 
 // authenticate returns the HMAC-SHA256 of a text.

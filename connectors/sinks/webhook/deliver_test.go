@@ -37,6 +37,22 @@ func TestStandardSignature(t *testing.T) {
 	}
 }
 
+func TestSigningKeys(t *testing.T) {
+	t.Parallel()
+	for secret, want := range map[string]string{
+		"whsec_YWI=": "ab", "whsec_YWI": "ab", "whsec_YQ==\n": "a", "plain": "plain", "whsec_a!": "", "whsk_YWI=": "",
+	} {
+		r, err := ParseReceivers("hooks.example", "KEY", func(string) string { return secret })
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = r.check(&options{URL: "https://hooks.example", SecretEnv: "KEY"}, func() bool { return false })
+		if key, _ := signingKey(secret); (err != nil) != (want == "") || err == nil && key != want {
+			t.Errorf("%q gives %q, %v", secret, key, err)
+		}
+	}
+}
+
 func TestRetryAfter(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)

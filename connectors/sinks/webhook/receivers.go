@@ -26,7 +26,7 @@ type Receivers struct {
 	variables []variable
 	getenv    func(name string) string
 	client    http.Client
-	timeout   time.Duration // for a request and its response
+	timeout   time.Duration // for a request and its response, unless the sink has its own
 
 	resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	dial    func(ctx context.Context, network, address string) (net.Conn, error)
@@ -43,7 +43,7 @@ type receiver struct {
 const localhost = "localhost"
 
 const (
-	webhookTimeout = 10 * time.Second
+	webhookTimeout = 30 * time.Second
 	connectTimeout = 3 * time.Second
 	maxAnswerBytes = 64 << 10 // maximum size of a response that is read so that its connection can be reused
 )
@@ -138,7 +138,11 @@ func (r *Receivers) check(w *options, known func() bool) error {
 		return fmt.Errorf(`"secret_env" may not use the environment variable %s of this node: add it to --webhook-env`,
 			w.SecretEnv)
 	}
-	_, err = r.secret(w.SecretEnv)
+	secret, err := r.secret(w.SecretEnv)
+	if _, ok := signingKey(secret); err == nil && !ok && !known() {
+		return fmt.Errorf(`the environment variable %s, which "secret_env" names, looks like a key of Standard Webhooks, `+
+			`but is not "whsec_" followed by base64`, w.SecretEnv)
+	}
 	return err
 }
 

@@ -17,7 +17,7 @@ func TestVariables(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		key := r.Header.Get("Authorization")
 		requests <- r.RequestURI + " " + key
-		http.Error(w, fmt.Sprintf("cannot POST %s with %s", r.URL.Path, strings.TrimPrefix(key, "Bearer ")), http.StatusGone)
+		http.Error(w, fmt.Sprintf("cannot POST %s with %s", r.URL.Path, strings.TrimPrefix(key, "Bearer ")), http.StatusBadRequest)
 	}))
 	defer server.Close()
 	host := server.Listener.Addr().String()

@@ -3,8 +3,6 @@
 package webhook
 
 import (
-	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -15,8 +13,6 @@ import (
 
 	"leat/codecs"
 	"leat/internal/feature"
-	"leat/log"
-	"leat/queries/output"
 	"leat/queries/sink"
 	"leat/queries/sink/remote"
 	"leat/queries/spec"
@@ -33,6 +29,7 @@ var Kind = sink.Kind{
 			Doc: "the number of rows per request, at most 1000; default 100. A request is sent when it is full, or " +
 				"after a second",
 			Value: "${1:100}"},
+		{Name: "timeout", Doc: "how long the sink waits for a response; default `\"30s\"`", Value: `"${30s}"`},
 		{Name: "headers", Doc: "further headers, such as `{\"Authorization\": \"Bearer …\"}`. Their values are " +
 			"[masked](#secrets-of-webhooks)",
 			Value: `{ "${}": "" }`},
@@ -53,6 +50,7 @@ var Kind = sink.Kind{
 type options struct {
 	URL        string
 	Batch      int               // maximum number of rows in a request
+	Timeout    time.Duration     // of a request; 0 = the default
 	Headers    map[string]string // headers of each request, in addition to those of the sink itself
 	SecretEnv  string            // environment variable with the key of the signatures; "" = requests are not signed
 	URLEnv     string            // environment variable with the URL, which has the origin of URL; "" = none
@@ -124,14 +122,27 @@ func readWebhook(r *spec.Reader, n *spec.Node) sink.Target {
 		address = w.Origin() + " $" + w.URLEnv
 	}
 	t := sink.Target{
-		Kind: "webhook", Name: w.Origin(), Address: address, Movable: true, Refuses: true, Urgent: true, Options: w,
+		Kind: "webhook", Name: w.Origin(), Address: address, Movable: true, Remote: true, Urgent: true, Options: w,
 		Settings: map[string]any{"batch": w.Batch}, Manner: ", up to " + strconv.Itoa(w.Batch) + " rows at once",
 	}
 	if w.URLEnv != "" || len(w.HeadersEnv) > 0 {
 		t.Features = []feature.Feature{feature.WebhookVariables}
 	}
+	readTimeout(r, n.Member("timeout"), w, &t)
 	sink.ReadWithdrawals(r, n, &t)
 	return t
+}
+
+// readTimeout reads the member "timeout", which may be nil.
+func readTimeout(r *spec.Reader, n *spec.Node, w *options, t *sink.Target) {
+	if n == nil {
+		return
+	}
+	ms, err := spec.ParseDuration(n.Value.Str)
+	if n.Kind != codecs.String || err != nil || ms < 1 || ms > maxWait.Milliseconds() {
+		r.Invalid(n, `"timeout" has to be a duration of at most an hour, like "2m"`)
+	}
+	w.Timeout, t.Features = time.Duration(ms)*time.Millisecond, append(t.Features, feature.WebhookTimeout)
 }
 
 // readVariable reads the name of an environment variable. n may be nil.
@@ -187,167 +198,4 @@ func (r *Receivers) Check(to *sink.Target, before []sink.Target) error {
 // Writer implements sink.Driver.
 func (r *Receivers) Writer(c sink.Config) sink.Writer {
 	return &writer{Writer: remote.Writer{Config: c}, receivers: r, to: c.Sink.Options.(*options)}
-}
-
-// maxBatchWait is the maximum time that a row waits for a full request.
-const maxBatchWait = time.Second
-
-// writer sends rows to an HTTP server, in order and at least once.
-//
-// A batch is recorded in the progress before it is sent, so it is sent again with the same rows and the same
-// idempotency key after a restart. The version of the document is a fence, as for topics.
-type writer struct {
-	remote.Writer
-	receivers *Receivers
-	to        *options
-	buf       []byte
-	body      []byte
-	values    [][]byte
-	routes    [][]byte // routes of the rows, for the dead letters
-}
-
-func (t *writer) Open(ctx context.Context) error {
-	found, err := t.Begin(ctx)
-	switch {
-	case err != nil:
-		return err
-	case !found:
-		return t.Save(ctx, remote.Progress{Webhook: t.to.Origin(), From: t.Start, End: t.Start}, log.Block{})
-	case t.Saved.From == t.Saved.End:
-		return nil
-	}
-	if end := t.Saved.From + log.Offset(t.to.Batch); end < t.Saved.End { // an edit has reduced "batch"
-		next := t.Saved
-		next.End = end
-		if err := t.Save(ctx, next, log.Block{}); err != nil {
-			return err
-		}
-	}
-	return t.send(ctx)
-}
-
-func (t *writer) Next() log.Offset { return t.Saved.End }
-
-// Write sends one batch. It waits for a second if there are not enough rows to fill it.
-func (t *writer) Write(ctx context.Context, to log.Offset) error {
-	full := t.Saved.End + log.Offset(t.to.Batch)
-	waited := t.Clock.After(maxBatchWait)
-	for late := to == t.End; to < full && !late; {
-		grown, err := t.Logs.Wait(t.LogTopic(), 0, to)
-		if err != nil {
-			return fmt.Errorf("wait for %s: %w", t.LogTopic(), err)
-		}
-		select {
-		case <-grown:
-		case <-waited:
-			late = true
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-		own, err := t.Partition()
-		if err != nil {
-			return err
-		}
-		to = own.Next
-	}
-	next := t.Saved
-	next.From = next.End
-	end, err := t.collect(next.From, min(to, full), sink.BatchBytes)
-	if err == nil && len(t.values) == 0 {
-		end, err = t.endOfOmitted(end, to)
-	}
-	if err != nil {
-		return err
-	}
-	if end == next.From {
-		return sink.ErrShort(t.LogTopic(), end, to)
-	}
-	next.End, next.Webhook = end, t.to.Origin()
-	if err := t.Save(ctx, next, log.Block{}); err != nil {
-		return err
-	}
-	return t.post(ctx)
-}
-
-// endOfOmitted returns the end of the omitted records that begin at from, looking at no more than sink.BatchBytes.
-// They form one empty batch, because recording each of many withdrawals by itself would delay the next row.
-func (t *writer) endOfOmitted(from, to log.Offset) (end log.Offset, err error) {
-	end = from
-	pass := func(first log.Offset, _, keys [][]byte) {
-		for i := 0; i < len(keys) && end == first+log.Offset(i) && t.Sink.Omits(keys[i]); i++ {
-			end++
-		}
-	}
-	_, err = output.Scan(t.Logs, t.LogTopic(), from, to, sink.BatchBytes, &t.buf, pass)
-	return end, err
-}
-
-// Rest records that the last batch has been sent.
-func (t *writer) Rest(ctx context.Context) error {
-	if t.Saved.From == t.Saved.End {
-		return nil
-	}
-	next := t.Saved
-	next.From = next.End
-	return t.Save(ctx, next, log.Block{})
-}
-
-// send sends the recorded batch again.
-func (t *writer) send(ctx context.Context) error {
-	end, err := t.collect(t.Saved.From, t.Saved.End, 0)
-	if err != nil {
-		return err
-	}
-	if end != t.Saved.End {
-		return sink.ErrShort(t.LogTopic(), end, t.Saved.End)
-	}
-	return t.post(ctx)
-}
-
-// collect reads the rows of a batch. It stops after maxBytes bytes, if that is not 0, and returns the offset after the
-// last row.
-func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err error) {
-	t.body, t.values, t.routes = t.body[:0], t.values[:0], t.routes[:0]
-	return output.Scan(t.Logs, t.LogTopic(), from, to, maxBytes, &t.buf, func(_ log.Offset, values, keys [][]byte) {
-		for i, value := range values {
-			if t.Sink.Omits(keys[i]) {
-				continue
-			}
-			t.values = append(t.values, append([]byte(nil), value...))
-			t.routes = append(t.routes, append([]byte(nil), output.Route(keys[i])...))
-		}
-	})
-}
-
-// post sends the batch, and makes dead letters of its rows if the receiver refuses them.
-func (t *writer) post(ctx context.Context) error {
-	if len(t.values) == 0 { // all records of the batch are omitted
-		return nil
-	}
-	if t.to.Batch == 1 {
-		t.body = append(t.body, t.values[0]...)
-	} else {
-		for i, value := range t.values {
-			t.body = append(append(t.body, "[,"[min(i, 1)]), value...)
-		}
-		t.body = append(t.body, ']')
-	}
-	refusal, err := t.receivers.post(ctx, t.to, delivery{
-		key: fmt.Sprintf("%s/%s%s/%d", t.FirstName, t.ID, t.Saved.Run, t.Saved.From), at: t.Clock.Now(), body: t.body,
-	}, t.Patience)
-	if err != nil || refusal == "" {
-		return err
-	}
-	if t.StopOnError {
-		return sink.ErrStopped(t.Saved.From, refusal)
-	}
-	next := t.Saved
-	next.Skipped += int64(len(t.values))
-	next.LastSkip = &sink.Skip{Offset: next.From, Reason: refusal}
-	next.From = next.End
-	var letters log.Block
-	for i, value := range t.values {
-		t.AddLetter(&letters, t.routes[i], value, refusal)
-	}
-	return t.Save(ctx, next, letters)
 }

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -153,7 +154,7 @@ func TestSemantics09Webhook(t *testing.T) {
 		t.Errorf("%d pumps; %v", pumps, f.broken)
 	}
 	dead := refusedRows(t, b)
-	if !dead[3] || !dead[500] || len(dead) > 40 {
+	if !dead[3] || !dead[500] || len(dead) != 2 {
 		t.Errorf("%d dead letters", len(dead))
 	}
 	at := 0
@@ -169,6 +170,27 @@ func TestSemantics09Webhook(t *testing.T) {
 	p, _, err := LoadProgress(b, nil, fakebus.DataShard, "q1", sink)
 	if err != nil || p.Done != n || int(p.Skipped) != len(dead) {
 		t.Errorf("progress %+v, %v", p, err)
+	}
+}
+
+// TestFullRequestsDoNotWait: a request is also full when its rows are large.
+func TestFullRequestsDoNotWait(t *testing.T) {
+	t.Parallel()
+	b := querytest.Bus(t, slices.Repeat([]string{`{"a":"` + strings.Repeat("x", BatchBytes/2) + `"}`}, 4))
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+	p := querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","until":"end"},"sink":{"webhook":"`+server.URL+`"}}`,
+		webhook.Kind)
+	sinktest.RunQuery(t, b, p, engine.Options{})
+	c := sinktest.Config(b, p.Sinks[0], webhook.ReceiversOf(t, server.Listener.Addr().String()), sinktest.Nothing)
+	c.Clock = manual{} // no time passes
+	w := c.NewWriter()
+	ctx, cancel := context.WithTimeout(t.Context(), testenv.Patience)
+	defer cancel()
+	for err := w.Open(ctx); w.Next() < 4; err = w.Write(ctx, 4) {
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
@@ -375,6 +397,8 @@ func TestWebhooksOfNewQueries(t *testing.T) {
 		{"hooks.example:443", `"webhook":"http://hooks.example/x"`, "hooks.example:80"},
 		{"hooks.example", `"webhook":"http://hooks.example/x","secret_env":"NONE"`, "NONE, which"},
 		{"hooks.example", `"webhook":"http://hooks.example/x","secret_env":"HOOK"`, ""},
+		{"hooks.example", `"webhook":"http://hooks.example/x","timeout":"2m"`, ""},
+		{"hooks.example", `"webhook":"http://hooks.example/x","timeout":30`, "duration"},
 		{"hooks.example", `"webhook":"http://hooks.example/x","secret_env":"OTHER"`, "--webhook-env"},
 		{"hooks.example", `"webhook":"http://hooks.example/x","secret_env":"LEAT_TOKENS"`, "--webhook-env"},
 	} {

@@ -228,7 +228,7 @@ func (m *Monitor) Report() (r Report) {
 	for _, key := range slices.Sorted(maps.Keys(m.sinks)) {
 		s := m.sinks[key]
 		if s.err != nil || now.Sub(s.since) >= startReportedAfter {
-			r.Waits = append(r.Waits, sinkWait(s.to, s.err))
+			r.Waits = append(r.Waits, sinkWait(m.query, s.to, s.err))
 		}
 		if s.err != nil {
 			if r.Sinks == nil {

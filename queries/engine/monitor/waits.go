@@ -204,7 +204,7 @@ func ErrorWait(err error) Wait {
 const freeDisk = "free disk space, for example by deleting records or shortening their retention"
 
 // sinkWait describes a sink that does not write. err is nil if it is still starting.
-func sinkWait(to sink.Sink, err error) Wait {
+func sinkWait(query Subject, to sink.Sink, err error) Wait {
 	w := Wait{Reason: waitSink, Advice: checkCluster}
 	if to.IsOutside() {
 		w.Advice = "make sure that the target is running, reachable from every node, and accepts the rows"
@@ -217,6 +217,9 @@ func sinkWait(to sink.Sink, err error) Wait {
 	switch kind, f := fault.KindOf(err), fault.As(err); {
 	case f != nil && f.Code == "no_quorum": // the target is not to blame
 		w.Advice = checkCluster
+	case f != nil && f.Code == sink.CodeRefused:
+		w.Advice = fmt.Sprintf("change the target so that it takes the row, or turn such rows into dead letters: add %s "+
+			"with %s", errorTopicOption(query), query.Edit())
 	case kind == fault.DiskFull:
 		w.Advice = freeDisk
 	case kind == fault.Exhausted && to.Namespace != "":
@@ -224,6 +227,14 @@ func sinkWait(to sink.Sink, err error) Wait {
 	}
 	w.Advice += "; the sink then continues by itself"
 	return w
+}
+
+// errorTopicOption returns the option that copies the dead letters of a query to a topic.
+func errorTopicOption(query Subject) string {
+	if query.IsSQL {
+		return query.Spell(advice.Set("on_error.topic", query.Name+"_errors"))
+	}
+	return fmt.Sprintf(`"on_error": {"topic": %q}`, query.Name+"_errors")
 }
 
 // phaseWait describes a job that has been in a phase for some time. ok is false if that time is normal.

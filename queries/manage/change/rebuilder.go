@@ -13,6 +13,7 @@ import (
 	"leat/queries/manage/internal/runner"
 	"leat/queries/manage/status"
 	"leat/queries/node/supervisor"
+	"leat/queries/output"
 	"leat/queries/results/retention"
 	"leat/queries/results/sweep"
 	"leat/queries/sink"
@@ -139,7 +140,7 @@ func runsRebuild(q *catalogue.Query) bool { return !q.Paused || q.Rebuild.RunsWh
 // versions in sinkVersions, so that those sinks cannot append more rejected rows to v's dead-letter log.
 func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sinkVersions []*catalogue.Query) error {
 	for _, from := range sinkVersions {
-		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
+		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Remote }) {
 			continue
 		}
 		ids := []string{from.ID}
@@ -150,6 +151,14 @@ func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sinkVersion
 			if err := remote.Retire(ctx, rb.docs, from.Shard, id, v.ID); err != nil {
 				return err
 			}
+		}
+	}
+	if slices.ContainsFunc(sinkVersions, func(from *catalogue.Query) bool {
+		to := from.SinkOf(output.Results)
+		return to != nil && !to.Remote
+	}) {
+		if err := sink.CloseLetters(ctx, rb.docs, v.Shard, v.ID); err != nil {
+			return err
 		}
 	}
 	return engine.Retire(ctx, rb.topics, rb.docs, v.Shard, v.ID)

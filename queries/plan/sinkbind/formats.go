@@ -98,7 +98,7 @@ func (b *binder) formatFor(
 			continue
 		}
 		if f, err := formats.Sink(b.ctx, format, dense); err == nil {
-			b.Warnings = append(b.Warnings, "Protobuf has no null in lists, so the sink skips rows with a null element in "+
+			b.Warnings = append(b.Warnings, "Protobuf has no null in lists, so the sink refuses rows with a null element in "+
 				strings.Join(arrays, ", "))
 			return f, nil
 		}
@@ -217,7 +217,7 @@ func (b *binder) fieldNode(path string) *spec.Node {
 // reports the result through NoteMissingField.
 //
 // The ordinary type check misses this case, because it treats a jsonb column as compatible with any Protobuf message.
-// If a field is missing, the sink skips every row with an extension at run time.
+// If a field is missing, the sink refuses every row with an extension at run time.
 func (b *binder) checkExtensionFields(formats sink.Formats, format codecs.FormatSpec) {
 	if _, hasExtensions := b.sources.ProtobufFeatures(); b.NoteMissingField == nil || !hasExtensions || format.Keys {
 		return

@@ -45,8 +45,7 @@ func PrecisionWarnings(
 	}
 	if slices.ContainsFunc(sources, func(s *sourcebind.Source) bool { return s.Details }) {
 		add(groupedFineTimes(b), "in group keys, distinct rows, min() and max(); "+last)
-		add(truncatedKeyFields(sinks, row), `in the key of the sink, so rows within one millisecond replace each other: `+
-			`unless the rows change, "keep_types" of the sink keeps all digits`)
+		add(truncatedKeyFields(sinks, row), `in the key of the sink, so rows within one millisecond replace each other`)
 	}
 	return warnings
 }

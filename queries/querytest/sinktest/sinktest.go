@@ -17,7 +17,8 @@ import (
 	"leat/queries/sink"
 )
 
-// Config returns the configuration of a pump. It calls done once a pump, this one or another, has written all rows.
+// Config returns the configuration of a pump that turns refused rows into dead letters. It calls done once a pump, this
+// one or another, has written all rows.
 func Config(b *fakebus.Bus, to sink.Sink, d sink.Driver, done context.CancelFunc) sink.Config {
 	return config(&endOfPump{b, to, done, func() {}}, d)
 }
@@ -26,6 +27,7 @@ func config(end *endOfPump, d sink.Driver) sink.Config {
 	return sink.Config{
 		ID: "q1", Name: "q", Shard: fakebus.DataShard, Sources: []string{"in"}, Sink: end.sink, Driver: d, Logs: end,
 		Docs: end, Spaces: &fakebus.Spaces{}, Patience: &sink.Patience{}, Clock: querytest.Clock{}, Healthy: func() {},
+		OnRefusal: sink.DeadLetter,
 	}
 }
 

@@ -112,6 +112,9 @@ type batch struct {
 	at   map[string]int
 	gone map[string]bool // keys to delete; earlier puts of them are ignored
 	next progress
+	// refused has the rows that become dead letters, and halt is the error for the row at which the batch has ended.
+	refused []sink.Skip
+	halt    error
 }
 
 var _ sink.DifferenceWriter = (*writer)(nil)
@@ -187,26 +190,41 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 	if end == t.saved.Next {
 		return sink.ErrShort(t.LogTopic(), end, to)
 	}
-	t.batch.next.Next = end
+	if t.batch.halt != nil && t.batch.next.Next == t.saved.Next {
+		return t.batch.halt
+	}
 	if len(t.batch.kept(t.prefix)) > 0 {
 		if err := t.Spaces.Room(t.shard); err != nil {
 			return fmt.Errorf("write to namespace %q: %w", t.Sink.Namespace, err)
 		}
+	}
+	if err := t.WriteLetters(ctx, t.batch.refused); err != nil {
+		return err
 	}
 	return t.commit(ctx)
 }
 
 // add adds rows to the batch. first is the offset of the first one.
 func (t *writer) add(first log.Offset, values, keys [][]byte) {
+	b := &t.batch
 	t.keys.Decode(values)
 	for row, value := range values {
-		if t.IsOmitted(first + log.Offset(row)) {
-			continue
+		at := first + log.Offset(row)
+		if b.halt != nil || len(b.refused) == sink.MaxLetters {
+			return
 		}
-		if err := t.put(row, value, output.IsWithdrawal(keys[row])); err != nil {
-			t.batch.next.Skipped++
-			t.batch.next.LastSkip = sink.NewSkip(first+log.Offset(row), err)
+		var refusal error
+		if !t.IsOmitted(at) {
+			refusal = t.put(row, value, output.IsWithdrawal(keys[row]))
 		}
+		if refusal != nil && !t.IsOutdated(at) {
+			skip := sink.NewSkip(at, refusal)
+			if b.halt = t.Refuse(*skip); b.halt != nil {
+				return
+			}
+			b.refused, b.next.Skipped, b.next.LastSkip = append(b.refused, *skip), b.next.Skipped+1, skip
+		}
+		b.next.Next = at + 1
 	}
 }
 

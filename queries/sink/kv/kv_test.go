@@ -9,6 +9,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/querytest/sinktest"
@@ -96,6 +97,9 @@ func TestSemantics09KVSink(t *testing.T) {
 	}
 	if p, _, err := LoadProgress(b, &fakebus.Spaces{}, fakebus.DataShard, "q1", sink); err != nil || p.Done != n || p.Skipped != skipped || p.LastSkip.Offset != n-100 {
 		t.Errorf("the progress is %+v, %d are to be skipped", p, skipped)
+	}
+	if dead := querytest.Records(t, b, output.Dead.Topic("q1"), 0); len(dead) != int(skipped) {
+		t.Errorf("%d dead letters, want %d", len(dead), skipped)
 	}
 	if most != len(want)+1 {
 		t.Errorf("a transaction of %d documents, not one for each key and the progress", most)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -17,8 +16,8 @@ type growingFormat interface {
 	CanGrow(row *codecs.Type, refusal *codecs.MemberError) bool
 	// Grow returns the pin of a registered schema that has it, or "" if there can be none. obstacle may say why.
 	Grow(ctx context.Context, row *codecs.Type, refusal *codecs.MemberError) (pin, obstacle string, err error)
-	// OmittingWriter returns a writer that leaves out the fields of row that the schema lacks, and reports them.
-	OmittingWriter(members []string, row *codecs.Type, omitted func(field string)) (codecs.RowWriter, error)
+	// Newest returns the pin of the newest version of the subject, or "" if the sink may not use another version.
+	Newest(ctx context.Context) (pin string, err error)
 }
 
 // growth is the state with which an Encoder follows the schemas of the query's sources. None of it is saved: a new
@@ -31,16 +30,15 @@ type growth struct {
 	// tried has the paths for which the present schema could not grow to widest, each with the reason or "".
 	tried   map[string]string
 	refusal *codecs.MemberError // of the row after the last one of Read, if grow has to handle it
-	omitted []string
+	// knowsNewest means that the newest version of the subject has been looked up, and needsNewest that it has to be
+	// for the row after the last one of Read.
+	knowsNewest, needsNewest bool
 }
 
-// Limits of growth.tried, whose paths have the keys of maps, and of the result of WithOmitted.
-const (
-	maxTried   = 1024
-	maxOmitted = 20
-)
+// maxTried limits growth.tried, whose paths have the keys of maps.
+const maxTried = 1024
 
-// obstacle returns the refusal of a row if grow may remove it, and nil if the row is to be skipped.
+// obstacle returns the refusal of a row if grow may remove it, and otherwise nil.
 func (g *growth) obstacle(row log.Offset, refusal error) *codecs.MemberError {
 	m, ok := errors.AsType[*codecs.MemberError](refusal)
 	if !ok || g.format == nil {
@@ -60,24 +58,23 @@ func (g *growth) explained(refusal error) error {
 	return refusal
 }
 
-// refuseLostNulls says whether the writer refuses a null that it could only write as a zero value. It does so as long
-// as the schema may grow to take such a null.
-func (e *Encoder) refuseLostNulls(refuse bool) {
-	if w, ok := e.values.(interface{ RefuseLostNulls(bool) }); ok {
-		w.RefuseLostNulls(refuse)
+// refuseUnfilled says whether a writer refuses a row that lacks a field for which readers would get a zero.
+func refuseUnfilled(values codecs.RowWriter, refuse bool) {
+	if w, ok := values.(interface{ RefuseUnfilled(bool) }); ok {
+		w.RefuseUnfilled(refuse)
 	}
 }
 
-func losesNull(refusal error) bool {
+func isUnfilled(refusal error) bool {
 	m, ok := errors.AsType[*codecs.MemberError](refusal)
-	return ok && m.LosesNull
+	return ok && m.Unfilled
 }
 
-// KeepSchema makes Read skip the rows before an offset that do not fit the present schema, without stopping.
-func (e *Encoder) KeepSchema(before log.Offset) { e.growth.end = before }
+// KeepSchema makes Read refuse the rows before an offset that do not fit the present schema, without stopping.
+func (e *Encoder) KeepSchema(before log.Offset) { e.growth.end, e.growth.knowsNewest = before, true }
 
 // grow handles the refusal of the row at from. It either looks up the type of the rows before to, with which the next
-// write decides again, or it switches to a schema that takes the row, or else to a writer that omits the new fields.
+// write decides again, or it switches to a schema that takes the row.
 func (e *Encoder) grow(ctx context.Context, from, to log.Offset) error {
 	g := &e.growth
 	if from >= g.end {
@@ -95,10 +92,19 @@ func (e *Encoder) grow(ctx context.Context, from, to log.Offset) error {
 		clear(g.tried)
 	}
 	g.tried[g.refusal.Path] = obstacle
-	if g.refusal.NoField {
-		e.values, err = g.format.OmittingWriter(e.config.Sink.Members, g.widest, g.noteOmitted)
+	return nil
+}
+
+// addNewest offers refused rows to the newest version of the subject, so that registering a version ends a wait.
+func (e *Encoder) addNewest(ctx context.Context) error {
+	pin, err := e.growth.format.Newest(ctx)
+	if err != nil {
+		return fmt.Errorf("write to topic %q: %w", e.config.Sink.Format.Topic, err)
 	}
-	return err
+	if e.growth.knowsNewest = true; pin == "" {
+		return nil
+	}
+	return e.addFallback(ctx, pin, e.config.Sink.Members)
 }
 
 // loadWidest looks up the type of the rows before an offset.
@@ -114,23 +120,4 @@ func (e *Encoder) loadWidest(ctx context.Context, end log.Offset) error {
 	e.growth.end = end
 	clear(e.growth.tried)
 	return nil
-}
-
-func (g *growth) noteOmitted(field string) {
-	if len(g.omitted) < maxOmitted && !slices.Contains(g.omitted, field) {
-		g.omitted = append(g.omitted, field)
-	}
-}
-
-// WithOmitted returns the names in saved, and those of the fields that the encoder has left out of records since. e may
-// be nil.
-func (e *Encoder) WithOmitted(saved []string) []string {
-	if e == nil {
-		return saved
-	}
-	all := growth{omitted: slices.Clip(saved)}
-	for _, field := range e.growth.omitted {
-		all.noteOmitted(field)
-	}
-	return all.omitted
 }

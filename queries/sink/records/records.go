@@ -24,11 +24,11 @@ type Row struct {
 
 // Encoder reads the log of a sink, and encodes its rows. It is not safe for concurrent use.
 type Encoder struct {
-	config  sink.Config
-	formats sink.Formats
-	keys    sink.RowKeys       // nil unless the sink computes keys
-	values  codecs.RowWriter   // nil: the values are the rows
-	earlier []codecs.RowWriter // for sink.Sink.EarlierSchemas, newest first
+	config    sink.Config
+	formats   sink.Formats
+	keys      sink.RowKeys       // nil unless the sink computes keys
+	values    codecs.RowWriter   // nil: the values are the rows
+	fallbacks []codecs.RowWriter // for sink.Sink.EarlierSchemas, newest first, and the subject's newest version
 
 	evolving  evolvingFormat    // nil unless the sink keeps types
 	newSymbol *codecs.NewSymbol // that the row after the last one of Read needs
@@ -53,24 +53,28 @@ func NewEncoder(ctx context.Context, c sink.Config, formats sink.Formats) (_ *En
 	if err := e.openFormat(ctx); err != nil {
 		return nil, err
 	}
-	return e, e.openEarlier(ctx)
+	for _, earlier := range slices.Backward(c.Sink.EarlierSchemas) {
+		if err := e.addFallback(ctx, earlier.Pin, earlier.Members); err != nil {
+			return nil, err
+		}
+	}
+	return e, nil
 }
 
-// openEarlier creates the writers for the rows from before edits. It leaves out a schema that has been deleted.
-func (e *Encoder) openEarlier(ctx context.Context) error {
-	for _, earlier := range slices.Backward(e.config.Sink.EarlierSchemas) {
-		format := e.config.Sink.Format
-		format.Pin = earlier.Pin
-		var w codecs.RowWriter
-		f, err := e.formats.Sink(ctx, format, codecs.UnknownType())
-		if err == nil {
-			w, err = f.Writer(earlier.Members)
-		}
-		if err == nil {
-			e.earlier = append(e.earlier, w)
-		} else if fault.Retryable(err) || ctx.Err() != nil {
-			return fmt.Errorf("write to topic %q: %w", format.Topic, err)
-		}
+// addFallback creates a writer for rows that the present schema refuses. It leaves out a schema that has been deleted.
+func (e *Encoder) addFallback(ctx context.Context, pin string, members []string) error {
+	format := e.config.Sink.Format
+	format.Pin = pin
+	var w codecs.RowWriter
+	f, err := e.formats.Sink(ctx, format, codecs.UnknownType())
+	if err == nil {
+		w, err = f.Writer(members)
+	}
+	if err == nil {
+		refuseUnfilled(w, format.Schema == "")
+		e.fallbacks = append(e.fallbacks, w)
+	} else if fault.Retryable(err) || ctx.Err() != nil {
+		return fmt.Errorf("write to topic %q: %w", format.Topic, err)
 	}
 	return nil
 }
@@ -94,7 +98,7 @@ func (e *Encoder) openFormat(ctx context.Context) error {
 	if e.config.WidestRowType != nil {
 		e.growth.format, _ = f.(growingFormat)
 		e.growth.tried = map[string]string{}
-		e.refuseLostNulls(e.growth.format != nil && format.Schema == "")
+		refuseUnfilled(e.values, e.growth.format != nil && format.Schema == "")
 	}
 	if format.KeepTypes {
 		e.evolving, _ = f.(evolvingFormat)
@@ -112,7 +116,7 @@ func (e *Encoder) FreeBuffers() { e.row, e.headers, e.buf = Row{}, nil, nil }
 // A row is valid only during the call. Read stops after maxBytes of rows unless that is 0, before a row for which take
 // returns false, and before a row that may need another schema. If it returns from, the caller has to call Unblock.
 func (e *Encoder) Read(from, to log.Offset, maxBytes int, take func(*Row) bool) (end log.Offset, err error) {
-	e.newSymbol, e.growth.refusal = nil, nil
+	e.newSymbol, e.growth.refusal, e.growth.needsNewest = nil, nil, false
 	var headers *[]log.Headers
 	if !e.IsPlain() {
 		headers = &e.headers
@@ -138,6 +142,8 @@ func (e *Encoder) Unblock(ctx context.Context, from, to log.Offset) error {
 		return e.addSymbol(ctx)
 	case e.growth.refusal != nil:
 		return e.grow(ctx, from, to)
+	case e.growth.needsNewest:
+		return e.addNewest(ctx)
 	}
 	return sink.ErrShort(e.config.LogTopic(), from, to)
 }
@@ -154,7 +160,7 @@ func (e *Encoder) encodeAll(first log.Offset, values, logKeys [][]byte, take fun
 		}
 		*r = Row{Offset: first + log.Offset(i), LogKey: logKeys[i]}
 		r.Err = e.encode(r, i, value)
-		if e.newSymbol != nil || e.growth.refusal != nil || !take(r) {
+		if e.newSymbol != nil || e.growth.refusal != nil || e.growth.needsNewest || !take(r) {
 			return i
 		}
 	}
@@ -174,14 +180,15 @@ func (e *Encoder) encode(r *Row, i int, value []byte) (err error) {
 	default:
 		row := e.withDetails(value, e.headers[i])
 		err := e.encodeValue(row)
-		if losesNull(err) && e.growth.obstacle(r.Offset, err) == nil {
-			e.refuseLostNulls(false)
+		if isUnfilled(err) && e.growth.obstacle(r.Offset, err) == nil && e.growth.explained(err) == err {
+			refuseUnfilled(e.values, false) // the source has not lost the field, so the zero is the default that the user means
 			err = e.encodeValue(row)
 		}
 		if err != nil {
 			if e.newSymbol = e.missingSymbol(err); e.newSymbol == nil {
 				e.growth.refusal = e.growth.obstacle(r.Offset, err)
 			}
+			e.growth.needsNewest = e.growth.format != nil && !e.growth.knowsNewest
 			return e.growth.explained(err)
 		}
 		r.Record.Value = e.value
@@ -193,12 +200,12 @@ func (e *Encoder) encode(r *Row, i int, value []byte) (err error) {
 }
 
 // encodeValue sets e.value. The log does not say where an edit took effect, so a row that the present schema refuses is
-// offered to the earlier ones. The error is that of the present schema.
+// offered to the fallbacks. The error is that of the present schema.
 func (e *Encoder) encodeValue(row []byte) (refusal error) {
-	if e.value, refusal = e.values.Append(e.value[:0], row); refusal == nil || losesNull(refusal) {
-		return refusal
+	if e.value, refusal = e.values.Append(e.value[:0], row); refusal == nil {
+		return nil
 	}
-	for _, w := range e.earlier {
+	for _, w := range e.fallbacks {
 		if value, err := w.Append(e.value[:0], row); err == nil {
 			e.value = value
 			return nil

@@ -14,7 +14,7 @@ type evolvingFormat interface {
 	AddSymbol(context.Context, codecs.NewSymbol) (pin string, err error)
 }
 
-// missingSymbol returns the symbol that addSymbol has to add for a refused row, or nil if the row is to be skipped.
+// missingSymbol returns the symbol that addSymbol has to add for a refused row, or nil if none would help.
 func (e *Encoder) missingSymbol(refusal error) *codecs.NewSymbol {
 	m, ok := errors.AsType[*codecs.MemberError](refusal)
 	if !ok || m.NewSymbol == nil || e.evolving == nil || e.isFreeText(m.Path) {

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
 
 	"leat/internal/fault"
@@ -26,7 +25,10 @@ type Progress struct {
 	End      log.Offset `json:"end"`
 	Skipped  int64      `json:"skipped,omitempty"` // rows before From that the target has refused
 	LastSkip *sink.Skip `json:"last_skip,omitempty"`
-	Omitted  []string   `json:"omitted,omitempty"` // new fields that records in Kafka lack
+	// Split is the end of the last batch that a webhook has refused as a whole. The batches before it are its parts.
+	Split log.Offset `json:"split,omitempty"`
+	// InARow is the number of rows that a webhook has refused since it last accepted one.
+	InARow int `json:"in_a_row,omitempty"`
 	// Run is a random part of the name by which the target knows the sink, "" in the old progress of a webhook.
 	// It changes between two batches after the data, or the target, was restored from a backup.
 	Run string `json:"run,omitempty"`
@@ -186,17 +188,4 @@ func (t *Writer) Store(ctx context.Context, next Progress, letters log.Block) er
 	}
 	t.Saved = next
 	return nil
-}
-
-// AddLetter adds a refused row to a block for the dead-letter log. Like other rows that the query has made, it has no
-// partition and offset.
-func (t *Writer) AddLetter(letters *log.Block, route, value []byte, reason string) {
-	topic := "" // a query over constants has none
-	if len(t.Sources) > 0 {
-		topic = t.Sources[0]
-	}
-	letter, err := json.Marshal(output.Reject{Topic: topic, Operator: t.Sink.Kind, Reason: reason, Value: value})
-	if err == nil { // strings and bytes can always be encoded
-		letters.Add(route, letter)
-	}
 }

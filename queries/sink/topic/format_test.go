@@ -15,6 +15,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -25,7 +26,7 @@ import (
 
 const (
 	outAvro  = `{"type":"record","name":"Out","fields":[{"name":"k","type":"string"},{"name":"w","type":"int"},{"name":"note","type":["null","string"],"default":null}]}`
-	outProto = `syntax = "proto3"; message Out { string k = 1; int32 w = 2; string note = 3; }`
+	outProto = `syntax = "proto3"; message Out { string k = 1; int32 w = 2; optional string note = 3; }`
 )
 
 // decoded are the rows of a partition, by the key of each, read back with the format.
@@ -54,7 +55,7 @@ func decoded(t *testing.T, names plan.Names, b *fakebus.Bus, topic string, p int
 }
 
 // TestSinkFormats: whatever fails at whatever write, each row that has a place in the
-// schema is in the topic once, behind the schema's id, and the others are counted.
+// schema is in the topic once, behind the schema's id, and each of the others is one dead letter.
 func TestSinkFormats(t *testing.T) {
 	t.Parallel()
 	for name, schema := range map[string][2]string{"avro": {"AVRO", outAvro}, "protobuf": {"PROTOBUF", outProto}} {
@@ -100,6 +101,9 @@ func TestSinkFormats(t *testing.T) {
 				if got, _, ok := codecs.CutConfluent([]byte(value)); !ok || got != uint32(id) {
 					t.Fatalf("record %q is not framed with %d", value, id)
 				}
+			}
+			if dead := querytest.Records(t, b, output.Dead.Topic("q1"), 0); len(dead) != len(rows)-len(want) {
+				t.Errorf("%d dead letters, want %d", len(dead), len(rows)-len(want))
 			}
 			doc, _ := b.Doc(fakebus.DataShard, "sink/q1/results")
 			var s struct {

@@ -21,8 +21,7 @@ func (t *writer) repeat(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.skips, t.lastSkip = 0, nil // they are included in the document
-	if end != t.saved.End {
+	if end != t.saved.End { // the document counts the refused rows already
 		return sink.ErrShort(t.LogTopic(), end, t.saved.End)
 	}
 	return t.append(ctx)

@@ -2,9 +2,9 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"math"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -100,7 +100,6 @@ type progress struct {
 	Skipped  int64      `json:"skipped,omitempty"`
 	Skips    int64      `json:"skips,omitempty"`
 	LastSkip *sink.Skip `json:"last_skip,omitempty"`
-	Omitted  []string   `json:"omitted,omitempty"` // new fields that records lack
 	// Sealed means that the query was restarted, so nothing more may be written.
 	Sealed bool `json:"sealed,omitempty"`
 }
@@ -121,6 +120,7 @@ type writer struct {
 
 	blocks   []log.Block // current batch, by partition
 	copied   int         // bytes of the values to which the blocks refer
+	refused  []sink.Skip // rows of the batch that cannot be encoded
 	skips    int64       // rows skipped since the progress was last written
 	lastSkip *sink.Skip
 
@@ -264,10 +264,25 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 	if end == from {
 		return t.encoder.Unblock(ctx, from, to)
 	}
+	if err := t.skipRefused(ctx); err != nil {
+		return err
+	}
 	if err := t.copyKeySchemas(ctx); err != nil {
 		return err
 	}
 	return t.appendOnce(ctx, end)
+}
+
+// skipRefused turns the refused rows of the batch into dead letters, if the policy allows that.
+func (t *writer) skipRefused(ctx context.Context) error {
+	if len(t.refused) == 0 {
+		return nil
+	}
+	if err := t.Refuse(t.refused[0]); err != nil {
+		return cmp.Or(t.Rest(ctx), err)
+	}
+	t.skips, t.lastSkip = t.skips+int64(len(t.refused)), &t.refused[len(t.refused)-1]
+	return t.WriteLetters(ctx, t.refused)
 }
 
 // FreeBuffers implements sink.ClusterWriter.
@@ -290,7 +305,6 @@ func (t *writer) save(ctx context.Context, from log.Offset) error {
 	next := t.saved
 	next.From, next.End = from, from
 	next.Skipped, next.Skips = next.Skipped+next.Skips+t.skips, 0
-	next.Omitted = t.encoder.WithOmitted(next.Omitted)
 	if t.lastSkip != nil {
 		next.LastSkip = t.lastSkip
 	}
@@ -306,12 +320,11 @@ func (t *writer) save(ctx context.Context, from log.Offset) error {
 // offset after the last row.
 func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err error) {
 	t.emptyBlocks()
-	room := math.MaxInt // a computed key or an encoded record may be much larger than its row
-	if maxBytes > 0 {
-		room = 4 * maxBytes
-	}
+	room := 4 * maxBytes // a computed key or an encoded record may be much larger than its row
 	return t.encoder.Read(from, to, maxBytes, func(r *records.Row) bool {
-		if room <= 0 {
+		// Unless the sink may pass a refused row, that row is a batch of its own.
+		waits := t.OnRefusal != sink.DeadLetter && (t.refused != nil || r.Err != nil && r.Offset > from)
+		if maxBytes > 0 && (room <= 0 || waits || len(t.refused) == sink.MaxLetters) {
 			return false
 		}
 		room -= t.add(r)
@@ -322,7 +335,7 @@ func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err
 // emptyBlocks starts a new batch. It reuses the memory of the last batch, which has been appended, unless that is much
 // more than a batch needs.
 func (t *writer) emptyBlocks() {
-	t.copied = 0
+	t.copied, t.refused = 0, nil
 	kept := 0
 	for i := range t.blocks {
 		kept += cap(t.blocks[i].Bytes)
@@ -338,7 +351,7 @@ func (t *writer) emptyBlocks() {
 // add adds a row to the block of its partition, and returns the size of its record.
 func (t *writer) add(r *records.Row) (bytes int) {
 	if r.Err != nil {
-		t.skip(r.Offset, r.Err)
+		t.refused = append(t.refused, *sink.NewSkip(r.Offset, r.Err))
 		return 0
 	}
 	if t.Sink.KeptKey != sink.NoKeptKey {
@@ -370,9 +383,4 @@ func (t *writer) addRecord(partition int32, row log.Offset, r *log.Record) {
 	default:
 		block.AddRecord(r)
 	}
-}
-
-func (t *writer) skip(offset log.Offset, err error) {
-	t.skips++
-	t.lastSkip = sink.NewSkip(offset, err)
 }

@@ -83,7 +83,7 @@ func (u *Runner) pumpRange(r *Run, s catalogue.Sink, rows logRange) {
 		Logs: u.topics, Docs: u.docs, DeadLetters: r.query.ID, RunShard: r.query.Shard, FirstName: v.FirstName,
 		Spaces: u.config.Spaces, Driver: u.Driver(&to.Target), Name: v.Name,
 		Patience: &sink.Patience{}, Clock: u.node.Clock,
-		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger,
+		OnRefusal: policyOf(r.query, s), Logger: u.node.Logger,
 		Query: sinkQuery{u, s, rows.id}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,
 		Flush:         sinkQuery{u, s, rows.id}.flush,
 		Healthy:       func() { r.monitor.SinkWorks(to) },
@@ -137,6 +137,15 @@ func (u *Runner) pumpRange(r *Run, s catalogue.Sink, rows logRange) {
 		u.recordFailure(r, err)
 		r.Stop()
 	}
+}
+
+// policyOf returns what sink s does at a row that its target refuses. current is the present version of its query, whose
+// "on_error" also frees the sinks of earlier versions. These need no consent for rows that current writes again.
+func policyOf(current *catalogue.Query, s catalogue.Sink) sink.Policy {
+	own, next := s.Version.Parsed, current.SinkOf(s.To.Log)
+	isRedone := s.Version.Role == catalogue.Replaced && next != nil && (current.Handover == nil || current.GetsBackfill(next))
+	mayPass := isRedone || current.Parsed != nil && current.Parsed.OnError != nil
+	return sink.PolicyOf(own.StopOnError, own.OnError != nil || mayPass)
 }
 
 // rounds implements sink.Rounds. It uses a version's checkpoint to find the result offset at which the last complete
