@@ -11,6 +11,7 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/internal/loss"
 	"leat/internal/testenv"
 	"leat/queries/manage"
 	"leat/queries/source/store"
@@ -281,7 +282,7 @@ func TestMoreDigits(t *testing.T) {
 				s.check(s.send(call, stopped))
 				s.wantTable("q", `{"id":1,"v":1.50}`, `{"id":2,"v":123456.78}`)
 			}
-			if err := s.deleteAnyway(t.Context(), "q"); err != nil { // a sink may wait for a schema with more digits
+			if err := s.Changes.Delete(loss.WithConsent(t.Context(), true), "q"); err != nil { // its sink may wait for more digits
 				t.Fatal(err)
 			}
 			s.commit(`1=`)
