@@ -1,9 +1,13 @@
 package codecs
 
 import (
+	"bytes"
 	"encoding/binary"
 	"hash/crc32"
 	"math"
+	"strconv"
+
+	"leat/codecs/decimal"
 )
 
 // Detail is what a binary record says about a value beyond its Kind and its JSON text: the part of a time below a
@@ -11,7 +15,8 @@ import (
 //
 // Decoders attach details if FormatSpec.Details is set, and the sinks that store typed values use them. In between, a
 // detail is copied with its Value, also into and out of Objects and Arrays. It is not part of the value: keys,
-// comparisons and AppendJSON ignore it, and a computed value has none.
+// comparisons and AppendJSON ignore it, and a computed value has none. Operations on times convert their operands with
+// WithFraction or package temporal.
 //
 // Details are stored, so their layout must not change:
 //
@@ -54,6 +59,40 @@ func (d Detail) Nanos() int64 {
 		return 0
 	}
 	return int64(d>>payloadShift) % nanosPerMs
+}
+
+// WithFraction returns a time or a duration as a number of milliseconds that includes the nanoseconds of its detail. It
+// returns all other values as they are.
+func (v Value) WithFraction() Value {
+	const places = 6
+	nanos := v.Detail().Nanos()
+	if v.Kind != Int || nanos == 0 {
+		return v
+	}
+	if ms := v.Int(); ms >= 0 {
+		text := strconv.AppendInt(make([]byte, 0, 24), ms, 10)
+		point := len(text)
+		text = strconv.AppendInt(text, nanosPerMs+nanos, 10)
+		text[point] = '.'
+		return Value{Kind: Decimal, Str: viewString(bytes.TrimRight(text, "0"))}
+	}
+	return DecimalValue(decimal.FromInt(v.Int()).Add(decimal.FromInt(nanos).Shift(-places)).Trim())
+}
+
+// WithoutFraction reverses WithFraction for any number of milliseconds, to the nearest nanosecond. It returns other
+// values, and numbers beyond 64 bits, as they are.
+func (v Value) WithoutFraction() Value {
+	const places = 6
+	if v.Kind != Float && v.Kind != Decimal || !v.IsFinite() {
+		return v
+	}
+	n, ok := v.Digits()
+	n = n.Round(places)
+	ms := n.Floor()
+	if !ok || !ms.Big().IsInt64() {
+		return v
+	}
+	return IntValue(ms.Big().Int64()).WithDetail(NanosDetail(n.Sub(ms).Shift(places).Big().Int64()))
 }
 
 // The payload of a float has the top two bits of the float64, and its fraction above them. The other bits of the
@@ -120,6 +159,15 @@ const (
 	detailBytes = 9
 )
 
+// microsDetails has the Str for each whole number of microseconds, so that decoding them allocates nothing.
+var microsDetails = func() string {
+	var all []byte
+	for micros := range int64(1000) {
+		all = binary.LittleEndian.AppendUint64(append(all, detailTag), uint64(NanosDetail(micros*1000)))
+	}
+	return string(all)
+}()
+
 // HasText reports whether values of the kind have their content in Value.Str.
 func (k Kind) HasText() bool { return k >= String && k != Uint }
 
@@ -150,6 +198,10 @@ func (v Value) withDetail(d Detail) Value {
 		return v
 	}
 	notation := v.WithoutDetail().Str
+	if micros := d.Nanos() / 1000; notation == "" && d == NanosDetail(micros*1000) {
+		v.Str = microsDetails[micros*detailBytes:][:detailBytes]
+		return v
+	}
 	text := append(make([]byte, 0, detailBytes+len(notation)), detailTag)
 	text = binary.LittleEndian.AppendUint64(text, uint64(d))
 	v.Str = viewString(append(text, notation...))

@@ -56,3 +56,17 @@ func TestIndentationIsNoDetail(t *testing.T) {
 		}
 	}
 }
+
+func TestFractionsOfMilliseconds(t *testing.T) {
+	t.Parallel()
+	for want, c := range map[string][2]int64{
+		"7": {7, 0}, "0.000001": {0, 1}, "10.9": {10, 900_000}, "-0.25": {-1, 750_000},
+		"1767603600000.999999": {1767603600000, 999_999},
+	} {
+		v := IntValue(c[0]).WithDetail(NanosDetail(c[1]))
+		read, _ := ParseNumber(want)
+		if got := string(AppendJSON(nil, v.WithFraction())); got != want || read.WithoutFraction() != v {
+			t.Errorf("%v gives %s, and %s gives %v", c, got, want, read.WithoutFraction())
+		}
+	}
+}

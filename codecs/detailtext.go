@@ -68,15 +68,23 @@ func MergeDetails(dst, details, plain []byte) []byte {
 
 // AppendNamingFloats is like AppendJSON, but writes "NaN", "Infinity" or "-Infinity" in place of null where a detail
 // has such a float.
-func AppendNamingFloats(dst []byte, v Value) []byte {
-	var name string // of the float with which the next part begins
+func AppendNamingFloats(dst []byte, v Value) []byte { return appendResolved(dst, v, false) }
+
+// AppendLossless is like AppendNamingFloats, and also writes times with the fraction of Value.WithFraction.
+func AppendLossless(dst []byte, v Value) []byte { return appendResolved(dst, v, true) }
+
+func appendResolved(dst []byte, v Value, fractions bool) []byte {
+	var first Detail // of the value with which the next part begins
 	for part, d := range detailedParts(AppendDetailed(nil, v)) {
-		if rest, isNull := bytes.CutPrefix(part, []byte("null")); isNull && name != "" {
-			dst = AppendJSONString(dst, name)
-			part = rest
+		if rest, isNull := bytes.CutPrefix(part, []byte("null")); isNull && first.FloatName() != "" {
+			dst, part = AppendJSONString(dst, first.FloatName()), rest
+		} else if fractions && first.Nanos() != 0 {
+			rest = bytes.TrimLeft(part, "-0123456789")
+			if ms, ok := ParseNumber(viewString(part[:len(part)-len(rest)])); ok {
+				dst, part = AppendJSON(dst, ms.WithDetail(first).WithFraction()), rest
+			}
 		}
-		dst = append(dst, part...)
-		name = d.FloatName()
+		dst, first = append(dst, part...), d
 	}
 	return dst
 }

@@ -32,7 +32,7 @@ type Encoder struct {
 	plain   bool                   // see PreferPlain
 	strict  bool                   // see Strict
 	ignores func(codecs.Kind) bool // see IgnoreUnknown; nil = no field
-	lossy   bool                   // see HasRoundedIntegers
+	whole   bool                   // see RefuseRoundedIntegers
 
 	// The rest is about the current row.
 	native bool              // values are read in Avro's JSON encoding
@@ -63,8 +63,9 @@ func (e *Encoder) Strict() { e.strict = true }
 // IgnoreUnknown makes the encoder leave out a field that a record lacks, if ignores is true for the kind of its value.
 func (e *Encoder) IgnoreUnknown(ignores func(codecs.Kind) bool) { e.ignores = ignores }
 
-// HasRoundedIntegers reports whether a long integer has been encoded as a float or a double.
-func (e *Encoder) HasRoundedIntegers() bool { return e.lossy }
+// RefuseRoundedIntegers makes it an error if a double lacks digits of an integer. It is for schemas that nobody has
+// chosen.
+func (e *Encoder) RefuseRoundedIntegers() { e.whole = true }
 
 // IsLongInteger reports whether a value of JSON is an integer beyond the range in which a double has every integer.
 func IsLongInteger(v codecs.Value) bool {
@@ -158,7 +159,6 @@ func (e *Encoder) value(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Mem
 	case intType, long:
 		return e.integer(dst, n, v)
 	case float, double:
-		e.lossy = e.lossy || e.trials == 0 && IsLongInteger(v.Value)
 		return e.number(dst, n, v)
 	case stringType:
 		return e.text(dst, n, v)
@@ -175,8 +175,10 @@ func (e *Encoder) value(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Mem
 			return e.entries(dst, n, v.Node)
 		}
 	case record:
-		if v.Value.Kind == codecs.Int && n.isProtoDuration() {
-			return appendProtoDuration(dst, v), nil
+		if v.Value.IsNumber() && n.isProtoDuration() {
+			if v = v.AsTime(false); v.Value.Kind == codecs.Int {
+				return appendProtoDuration(dst, v), nil
+			}
 		}
 		if v.Value.Kind == codecs.Object {
 			return e.record(dst, n, v.Node)
@@ -202,6 +204,9 @@ func (e *Encoder) text(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Memb
 func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberError) {
 	if whole, has := v.Detail.Integer(v.Value.AsFloat()); has && v.Value.IsNumber() {
 		v.Value = codecs.IntValue(whole)
+	}
+	if e.plain && !e.native && n.logical.unitNanos() < 1_000_000 {
+		v = v.AsTime(n.logical.isInstant())
 	}
 	i, ok := datum.Integer(v.Value)
 	if ok && n.logical.hasOtherUnit() && e.readsNatively() {
@@ -330,6 +335,10 @@ func (e *Encoder) number(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Me
 		return nil, misplaced(n, v)
 	}
 	if n.kind == double {
+		if e.whole && IsLongInteger(v.Value) && !v.Equals(f) {
+			return nil, wrong(`%s would be rounded, because its field may also have fractions: convert the field in `+
+				`"select" with int(x) or string(x)`, v.Literal)
+		}
 		if e.trials > 0 && !v.Equals(f) {
 			e.seen.lose(someDigits)
 		}

@@ -168,7 +168,7 @@ func (c *Codec) AppendConverted(dst []byte, from *Codec, record []byte) ([]byte,
 	case reason != "":
 		return dst, errors.New(reason)
 	case c.writer.encoder == nil:
-		return codecs.AppendNamingFloats(append(dst, c.writer.frame...), row), nil
+		return codecs.AppendLossless(append(dst, c.writer.frame...), row), nil
 	}
 	c.writer.preferPlain()
 	return c.appendFirstFit(dst, codecs.AppendDetailed(nil, row))

@@ -11,10 +11,9 @@ import (
 // RowFile writes rows to an Avro container file. It derives the schema from the type of the rows. Not safe for
 // concurrent use.
 type RowFile struct {
-	out     *container.Writer
-	encoder *avrocodec.Encoder
-	writer  rowWriter
-	record  []byte
+	out    *container.Writer
+	writer rowWriter
+	record []byte
 }
 
 // NewRowFile starts a file of rows of a type. name becomes the name of the record type in the schema. sync is the sync
@@ -65,7 +64,8 @@ func newRowFile(
 	}
 	encoder := avrocodec.NewEncoder(schema).Round()
 	encoder.PreferPlain()
-	f := &RowFile{encoder: encoder, writer: rowWriter{encoder: encoder, names: renamed(members)}}
+	encoder.RefuseRoundedIntegers()
+	f := &RowFile{writer: rowWriter{encoder: encoder, names: renamed(members)}}
 	f.out, err = container.NewWriter(out, text, codec, sync)
 	return f, err
 }
@@ -79,9 +79,6 @@ func (f *RowFile) Append(row []byte) error {
 	}
 	return f.out.Append(f.record)
 }
-
-// HasRoundedIntegers reports whether a long integer has been written as a double.
-func (f *RowFile) HasRoundedIntegers() bool { return f.encoder.HasRoundedIntegers() }
 
 // Close writes all appended rows. It does not close the underlying io.Writer.
 func (f *RowFile) Close() error { return f.out.Close() }

@@ -103,6 +103,13 @@ func (r *RowReader) Row(value []byte) (row []byte, reason string) {
 	return rowText(decodeRow(r.values, value, w.singles))
 }
 
+// DetailedRow is like Row, in the form of codecs.AppendDetailed. It needs NameFloats.
+func (r *RowReader) DetailedRow(value []byte) []byte {
+	w, _ := r.values.writerOf(value)
+	row, _ := decodeRow(r.values, value, w.singles)
+	return codecs.AppendDetailed(nil, row)
+}
+
 // Key returns a key as one line of JSON, nil if it has no schema. complete is false if a different key may have
 // the same text.
 func (r *RowReader) Key(key []byte) (text []byte, complete bool) {

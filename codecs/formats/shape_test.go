@@ -97,7 +97,7 @@ func TestShapeRefuses(t *testing.T) {
 	}
 }
 
-// TestLongIntegersBesideFractions: a file for a shape keeps their digits, and one for a type reports their loss.
+// TestLongIntegersBesideFractions: a file for a shape keeps their digits, and one for a type refuses them.
 func TestLongIntegersBesideFractions(t *testing.T) {
 	t.Parallel()
 	for _, values := range []string{
@@ -117,14 +117,14 @@ func TestLongIntegersBesideFractions(t *testing.T) {
 		typed, typedErr := NewRowFile(io.Discard, "rows", shape.Type(), container.Null, [16]byte{1})
 		err = errors.Join(err, typedErr)
 		for i := 0; err == nil && i < len(rows); i++ {
-			err = errors.Join(exact.Append([]byte(rows[i])), typed.Append([]byte(rows[i])))
+			err, typedErr = exact.Append([]byte(rows[i])), errors.Join(typedErr, typed.Append([]byte(rows[i])))
 		}
 		if err != nil || exact.Close() != nil {
 			t.Fatal(values, err)
 		}
 		short := values == "0.5 1"
-		if typed.HasRoundedIntegers() == short || bytes.Contains(file.Bytes(), []byte(`"long"`)) == short {
-			t.Errorf("%s: rounded %t, file %q", values, typed.HasRoundedIntegers(), file.Bytes())
+		if (typedErr != nil) == short || bytes.Contains(file.Bytes(), []byte(`"long"`)) == short {
+			t.Errorf("%s: %v, file %q", values, typedErr, file.Bytes())
 		}
 		wantRowsInFile(t, &file, rows)
 	}

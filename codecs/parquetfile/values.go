@@ -10,6 +10,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"leat/codecs"
 	"leat/codecs/internal/jsontext"
 )
 
@@ -65,6 +66,9 @@ func (g *rowGroup) fromNumber(c *Column, n *number) (v parquet.Value, ok bool) {
 		return parquet.FixedLenByteArrayValue(g.memory[len(g.memory)-decimalBytes:]), ok
 	}
 	i, ok := n.integer()
+	if !ok && (c.Type == Timestamp || c.Type == LocalTimestamp || c.Type == Time) {
+		return fromFraction(c, n)
+	}
 	switch c.Type {
 	case Int:
 		return parquet.Int64Value(i), ok
@@ -76,6 +80,17 @@ func (g *rowGroup) fromNumber(c *Column, n *number) (v parquet.Value, ok bool) {
 		return parquet.Int32Value(int32(i / dayMs)), ok && i%dayMs == 0 && i >= -maxMs && i <= maxMs
 	}
 	return v, false
+}
+
+// fromFraction converts milliseconds with a fraction. A small timestamp does not fit, because it probably counts
+// seconds.
+func fromFraction(c *Column, n *number) (v parquet.Value, exact bool) {
+	_, low, ok := n.unscaled(int64Digits, 3)
+	micros := int64(low)
+	if c.Type == Time {
+		return parquet.Int64Value(micros), ok && micros >= 0 && micros < dayMs*1000
+	}
+	return parquet.Int64Value(micros), ok && codecs.PlausibleUnit(codecs.IntValue(micros)) == codecs.Microseconds
 }
 
 func (g *rowGroup) fromText(c *Column, text []byte) (v parquet.Value, exact bool) {

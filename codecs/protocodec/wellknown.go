@@ -61,7 +61,7 @@ func (w *writer) appendParts(dst []byte, t *message, v datum.Datum) ([]byte, *co
 	case codecs.ProtoDate:
 		split = dateParts
 	case codecs.ProtoTime:
-		split = timeParts
+		split, v = timeParts, v.AsTime(false)
 	case codecs.ProtoDecimal:
 		split = decimalParts
 	}

@@ -140,4 +140,8 @@ func TestAvroFileForAnotherSchema(t *testing.T) {
 	if want, _ := to.AppendRecord(nil, []byte(row)); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("% x, %v; want % x", got, err, want)
 	}
+	c, _ = NewConverter(r, formats.JSONCodec())
+	if got, err = c.Convert(record); string(got) != `{"d":"NaN","at":1767603600000.9}` {
+		t.Errorf("as JSON: %s, %v", got, err)
+	}
 }

@@ -88,7 +88,7 @@ func (t Type) Read(v codecs.Value) (x Value, ok bool) {
 	case !v.IsNumber() || !(math.Abs(v.AsFloat()) < mostMs):
 		return x, false
 	case v.Kind == codecs.Int:
-		x.Micros = v.Int() * 1000
+		x.Micros = v.Int()*1000 + v.Detail().Nanos()/1000
 	default:
 		x.Micros = int64(math.RoundToEven(v.AsFloat() * 1000))
 	}

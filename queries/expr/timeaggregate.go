@@ -36,6 +36,8 @@ func (a *Aggregate) Spec() aggregates.Spec {
 		arg = arg.Key()
 	}
 	switch x := arg.asOperand(); {
+	case a.Arg.isFine():
+		arg, s.Result = a.fineArgument()
 	case a.takesIntervals() && a.Fn == "sum":
 		arg, s.Result = arg.converted(temporal.Summand, KindDecimal), temporal.Sum
 	case a.takesIntervals() && a.Fn == "avg":

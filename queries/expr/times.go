@@ -49,7 +49,8 @@ func (e *Expr) asOperand() operand {
 // mayHaveTimes is a quick test whether e reads a time with a declared type.
 func (e *Expr) mayHaveTimes() (may bool) {
 	e.visit(func(part *Expr) {
-		may = may || part.declared && (temporal.Is(part.of.Logical) || part.of.Items != nil || part.of.Fields != nil)
+		may = may || part.declared && (temporal.Is(part.of.Logical) || part.of.IsFineTime() || part.of.Items != nil ||
+			part.of.Fields != nil)
 	})
 	return may
 }
@@ -125,7 +126,7 @@ func comparedType(operands []operand) (t temporal.Type, ok bool) {
 	t, ok = commonType(operands)
 	return t, ok && !slices.ContainsFunc(operands, func(x operand) bool {
 		if temporal.HasDate(t.Logical) {
-			return !x.hasType() || x.isNumber() && !t.Nanos
+			return !x.hasType() || x.isNumber() && !t.Nanos && !x.isFine()
 		}
 		return !x.hasType() && !x.text && (!x.number || t.Logical != codecs.LogicalInterval)
 	})
@@ -240,6 +241,9 @@ func (e *Expr) bindTimes() *Expr {
 
 func (e *Expr) bindComparison() {
 	operands := operandsOf(e.args...)
+	if e.bindFineComparison(operands) {
+		return
+	}
 	if t, ok := comparedType(operands); ok && !slices.ContainsFunc(e.args, (*Expr).isNullLiteral) {
 		t = inNotationOfFile(t, operands)
 		e.args[0], e.args[1] = operands[0].ranked(t), operands[1].ranked(t)
@@ -273,6 +277,9 @@ func (x operand) example() string {
 // bindList makes x in [a, b] compare the keys of times. The values of the list that are not times stay as they are.
 func (e *Expr) bindList() {
 	x := e.args[0].asOperand()
+	if e.bindFineList(x) {
+		return
+	}
 	t, ok := comparedType([]operand{x})
 	for i := 0; ok && i < len(e.list); i++ {
 		wider, fits := comparedType([]operand{x, literal(e.list[i]).asOperand()})
@@ -335,6 +342,8 @@ func (e *Expr) Key() *Expr {
 	switch x := e.asOperand(); {
 	case x.ofTable() && (x.isInterval() || x.number):
 		return e.converted(x.time().Key, KindText).typed(x.time())
+	case x.isFine():
+		return e.withFraction()
 	case x.hasSeveralUnits():
 		digits, finest := bits.Len16(x.fractions)-1, *e.Type()
 		key := e.converted(func(v codecs.Value) codecs.Value { return temporal.WithDigits(v, digits) }, e.kinds)
@@ -345,6 +354,15 @@ func (e *Expr) Key() *Expr {
 	return e
 }
 
+// TableKey is like Key for the key of a table. The changes of a row are matched by its value as it is written, so the
+// digits that only a codecs.Detail has do not count.
+func (e *Expr) TableKey() *Expr {
+	if e != nil && e.isFine() {
+		return e
+	}
+	return e.Key()
+}
+
 // Rank is like Key, for rows that are sorted. The values of the result mean nothing but their order.
 func (e *Expr) Rank() *Expr {
 	if e == nil {
@@ -353,7 +371,7 @@ func (e *Expr) Rank() *Expr {
 	switch x := e.asOperand(); {
 	case x.ofTable() && x.logical != codecs.LogicalTime:
 		return e.converted(x.time().Rank, KindText)
-	case x.hasSeveralUnits():
+	case x.hasSeveralUnits(), x.isFine():
 		return e.Key()
 	}
 	return e
@@ -362,6 +380,9 @@ func (e *Expr) Rank() *Expr {
 // JoinKeys returns the expressions that a join compares in place of two others, and reports whether these are times of
 // a common type. An expression that needs no conversion is returned itself.
 func JoinKeys(sides [2]*Expr) (keys [2]*Expr, areTimes bool) {
+	if sides[0].isFine() && sides[1].isFine() {
+		return [2]*Expr{sides[0].withFraction(), sides[1].withFraction()}, true
+	}
 	operands := []operand{sides[0].asSummand(), sides[1].asSummand()}
 	t, ok := commonType(operands)
 	if !ok || operands[0].logical == codecs.NoLogical || operands[1].logical == codecs.NoLogical {

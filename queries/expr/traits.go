@@ -36,7 +36,7 @@ func (e *Expr) ComputesWithTimes() bool {
 		}
 		x := part.args[0].asOperand()
 		widensDate := x.logical == codecs.LogicalDate && part.of != nil && part.of.Logical != codecs.LogicalDate
-		return temporal.Is(x.logical) && (part == e || !x.hasDate() || widensDate)
+		return temporal.Is(x.logical) && !x.isFine() && (part == e || !x.hasDate() || widensDate)
 	})
 }
 

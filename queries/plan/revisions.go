@@ -3,7 +3,11 @@ package plan
 import (
 	"slices"
 
+	"leat/codecs"
 	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
+	"leat/queries/sql"
+	"leat/queries/sql/sqltype"
 )
 
 // revisions lists the fixes that can change what state holds, by the revision that has brought them. Each fix reports
@@ -13,6 +17,7 @@ var revisions = [...][]func(*Query) bool{
 	{
 		masksUnnestedArrays,
 		inheritsZone,
+		hasKeysWithMicroseconds,
 	},
 }
 
@@ -36,4 +41,29 @@ func masksUnnestedArrays(q *Query) bool {
 		return s.At.Member("unnest") != nil || slices.ContainsFunc(s.Sources, inSource)
 	}
 	return slices.ContainsFunc(q.AllStages(), edits) && slices.ContainsFunc(q.AllStages(), unnests)
+}
+
+// hasKeysWithMicroseconds reports whether a statement identifies or groups rows by a time of a schema, which it has cut
+// to milliseconds.
+func hasKeysWithMicroseconds(q *Query) bool {
+	if q.Statement == nil {
+		return false
+	}
+	isFine := func(d *sqltable.Definition, t sqltype.Type) bool {
+		return d != nil && d.HasSchema && d.Options["envelope"] == nil && t.IsTime() && !t.Is(sqltype.Date)
+	}
+	hasFineKey := func(d *sqltable.Definition) bool {
+		return slices.ContainsFunc(d.Columns, func(c sqltable.Column) bool {
+			return isFine(d, c.Type) && slices.Contains(d.Key, c.Name)
+		})
+	}
+	tables := q.Statement.Tables
+	fineType := func(t *sql.Table, c *sql.Column) *codecs.Type {
+		if !isFine(tables.Definition(t), c.Type) {
+			return nil
+		}
+		return c.Type.Codec()
+	}
+	return slices.ContainsFunc(tables.Found(), hasFineKey) ||
+		q.Statement.GroupedValues(fineType, func(*codecs.Type) bool { return true }) != nil
 }

@@ -94,7 +94,7 @@ func (s *sourceStep) layOutKeyAndFilter() {
 	case s.topic == nil && s.rows.OverTables():
 		s.key = s.columns.all(keyed.Key)
 		for i := 0; relation.Is[relation.Latest](s.read) && i < len(s.key); i++ {
-			s.compared = append(s.compared, s.columns.expr(s.read.KeyValue(s.read.Key[i])).Key())
+			s.compared = append(s.compared, s.columns.expr(s.read.KeyValue(s.read.Key[i])).TableKey())
 		}
 	case s.read.OverTables():
 		s.layOutTable()

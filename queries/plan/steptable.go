@@ -39,7 +39,7 @@ func (s *sourceStep) layOutTable() {
 	for _, c := range t.key {
 		column, e := s.columns.operand(relation.Output{Column: c, Expr: s.read.KeyValue(c)}, &t.computed)
 		s.columns.placed[c.ID], t.keys = column, append(t.keys, column)
-		key := e.Key()
+		key := e.TableKey()
 		if d := s.topic.SQLTable; d != nil {
 			key = cmp.Or(d.ComparedKey(c.Path, column), key)
 		}

@@ -78,7 +78,7 @@ func TestPassedAndComputedFields(t *testing.T) {
 		{spec("round(at)", ""), microsType, rounded},
 		{spec("-map(stops, #.x)[0]", ""), `["null","double"]`, []byte{0}},
 		{spec("abs(map(stops, #.x)[0])", ""), `["null","double"]`, []byte{0}},
-		{grouped("max(at)"), microsType, rounded},
+		{grouped("max(at)"), microsType, at},
 		{grouped("max_by(at, at)"), microsType, at},
 		{grouped("last(at)"), microsType, at},
 		{sql("stop->'at'", ""), microsType, at},

@@ -46,8 +46,7 @@ func TestPassedValuesInParquet(t *testing.T) {
 
 func TestWarningsOfTruncatedTimes(t *testing.T) {
 	t.Parallel()
-	const grouped = `"source":{"topic":"in"},"window":{"tumbling":"1h"},`
-	const inGroups, inResults = `at" are truncated to milliseconds in group`, ` are truncated to milliseconds in the results`
+	const inResults = ` are truncated to milliseconds in the results`
 	synctest.Test(t, func(t *testing.T) {
 		s := newPassScene(t, codecs.FormatAvro, avroRecordOf(tripFields))
 		s.create(`{"name":"w","source":{"topic":"in"}}`)
@@ -56,15 +55,9 @@ func TestWarningsOfTruncatedTimes(t *testing.T) {
 			{`"source":{"query":"w"}`, `"at", "stop", "stops", "times"` + inResults},
 			{`"source":{"query":"w"},"select":{"a":"stop.at"}`, `"stop.at"` + inResults},
 			{`"source":{"query":"w"},"filter":"at > 0","select":{"a":"id"}`, ``},
-			{`"source":{"query":"v"}`, `"at"` + inResults},
+			{`"source":{"query":"v"}`, ``},
 			{`"sql":"SELECT at FROM w"`, `"at"` + inResults},
-			{`"sql":"SELECT at FROM v"`, `"at"` + inResults},
-			{grouped + `"group_by":["at"],"aggregate":{"n":"count()"}`, inGroups},
-			{grouped + `"aggregate":{"a":"min(at)"}`, inGroups},
-			{grouped + `"aggregate":{"a":"last(at)"}`, ``},
-			{`"sql":"SELECT DISTINCT at FROM \"in\""`, inGroups},
-			{`"sql":"SELECT id, max(at) FROM \"in\" GROUP BY id"`, inGroups},
-			{`"sql":"SELECT date_trunc('hour', at), count(*) FROM \"in\" GROUP BY 1"`, ``},
+			{`"sql":"SELECT at FROM v"`, ``},
 			{`"sql":"SELECT at FROM \"in\""`, ``},
 		} {
 			got := s.warningsOf(fmt.Sprintf(`{"name":"q%d",%s,"sink":{"topic":"o%[1]d","format":"avro","keep_types":true}}`, i, c[0]))

@@ -182,10 +182,6 @@ func (f *File) Warnings() []string {
 	if p, ok := f.out.(*rows.ParquetFile); ok {
 		return p.Warnings()
 	}
-	if p, ok := f.out.(planWriter); ok && p.HasRoundedIntegers() {
-		return []string{fmt.Sprintf(`long integers are rounded in %s, because their field may also have fractions; `+
-			`convert it in "select" with int(x) or string(x), or write .parquet or .ndjson`, f.name)}
-	}
 	return nil
 }
 

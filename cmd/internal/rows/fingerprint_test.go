@@ -1,6 +1,10 @@
 package rows
 
 import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -9,6 +13,7 @@ import (
 	"leat/codecs/avrocodec"
 	"leat/codecs/codecstest"
 	"leat/codecs/formats"
+	"leat/codecs/recordfile"
 	"leat/tests/nodetest"
 )
 
@@ -77,3 +82,36 @@ const (
 	optionalCity = `{"type":"record","name":"Airport","fields":[{"name":"code","type":"string"},{"name":"city","type":["null","string"],"default":null}]}`
 	flightInline = `{"type":"record","name":"Flight","fields":[{"name":"origin","type":"string"}]}`
 )
+
+func TestExportKeepsMicrosecondsAndNaN(t *testing.T) {
+	t.Parallel()
+	const row = `{"d":"NaN","at":"2026-01-05T09:00:00.000900Z"}`
+	schema, _ := formats.AvroCodec(`{"type":"record","name":"R","fields":[{"name":"d","type":"double"},
+		{"name":"at","type":{"type":"long","logicalType":"timestamp-micros"}}]}`)
+	record, _ := schema.AppendRecord(nil, []byte(row))
+	c := nodetest.Dial(t, nodetest.Tested.Start(t, t.TempDir()).URL)
+	reader, err := NewReader(t.Context(), c.Schemas(), "t", schema)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.Create(filepath.Join(t.TempDir(), "t.parquet"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	out, err := NewParquetFileOf(file, reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	decoded, _ := reader.Row(record)
+	if _, err := out.Add(decoded); errors.Join(err, out.Close()) != nil {
+		t.Fatal("the file is not written")
+	}
+	in, err := recordfile.Open(io.NewSectionReader(file, 0, 1<<20), recordfile.Options{}.For(nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := in.Next(); string(got) != row {
+		t.Errorf("%s, %v", got, err)
+	}
+}

@@ -18,6 +18,7 @@ type ParquetFile struct {
 	out     *os.File
 	schema  parquetfile.Schema
 	misfits parquetfile.Misfits
+	from    *FramedReader // see NewParquetFileOf; it may be nil
 }
 
 // NewParquetFile returns a ParquetFile. row has what is known about the rows, and may be nil.
@@ -27,6 +28,15 @@ func NewParquetFile(out *os.File, row *codecs.Type) (p *ParquetFile, err error) 
 		p.schema.Declare(row)
 	}
 	p.rows, err = newSpool(out)
+	return p, err
+}
+
+// NewParquetFileOf returns a ParquetFile for the rows that a reader has just returned. It keeps their microseconds.
+func NewParquetFileOf(out *os.File, reader Reader) (*ParquetFile, error) {
+	p, err := NewParquetFile(out, reader.RowType())
+	if reader.RowType().Contains((*codecs.Type).IsFineTime) {
+		p.from, _ = reader.(*FramedReader)
+	}
 	return p, err
 }
 
@@ -40,6 +50,9 @@ func (p *ParquetFile) ResolveDetails(row []byte) []byte {
 
 // Add implements Writer.
 func (p *ParquetFile) Add(row []byte) (string, error) {
+	if p.from != nil {
+		row = p.ResolveDetails(p.from.rows.DetailedRow(p.from.last))
+	}
 	if err := parquetfile.CheckRow(row); err != nil {
 		return err.Error(), nil
 	}

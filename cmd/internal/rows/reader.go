@@ -32,6 +32,7 @@ func NewReader(ctx context.Context, c client.Schemas, topic string, bare *format
 	if err != nil {
 		return nil, err
 	}
+	rows.NameFloats()
 	return &FramedReader{ctx: ctx, rows: rows}, nil
 }
 

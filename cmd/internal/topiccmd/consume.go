@@ -629,7 +629,7 @@ func (r *consumeOptions) newFileWriter(f *os.File, schema *formats.Codec, reader
 	case kind == rows.FileNDJSON:
 		return rows.NewLines(f), nil
 	case kind == rows.FileParquet:
-		return rows.NewParquetFile(f, reader.RowType())
+		return rows.NewParquetFileOf(f, reader)
 	case kind == rows.FileAvro && schema != nil:
 		framed, _ := reader.(*rows.FramedReader)
 		return rows.NewAvroFile(f, schema, container.Codec(r.codec), framed)

@@ -54,7 +54,7 @@ becomes a record, and so does each element of a JSON array. Each row of a CSV, T
 becomes a JSON record.
 
 Text may be UTF-8 or UTF-16, and files may be compressed with gzip or zstd. The layout and the
-column types of CSV and TSV are detected. If they are ambiguous, a warning says which flag to set.
+column types of CSV and TSV are detected. If they are ambiguous, a message says which flag to set.
 Columns that CREATE TABLE has declared as text or jsonb are read as such. A table with the format
 text gets the lines unchanged. One with the format csv gets rows of CSV, matched by their header.
 

@@ -36,8 +36,9 @@ func (v Datum) Equals(f float64) bool {
 	if !v.Value.IsNumber() || !v.Value.IsFinite() {
 		return true
 	}
-	if whole := Whole(v.Value); whole.Kind == codecs.Int {
-		return f < 1<<63 && int64(f) == whole.Int()
+	if whole := Whole(v.Value); whole.Kind == codecs.Int && f < 1<<63 && float64(int64(f)) == f &&
+		int64(f) == whole.Int() {
+		return true
 	}
 	digits, ok := v.Value.Digits()
 	return ok && digits.Cmp(decimal.FromFloat(f)) == 0

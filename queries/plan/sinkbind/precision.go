@@ -6,9 +6,7 @@ import (
 	"strings"
 
 	"leat/codecs"
-	"leat/queries/expr"
 	"leat/queries/plan/internal/sourcebind"
-	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -33,18 +31,17 @@ func PrecisionWarnings(
 		warnings = append(warnings, `the times in `+strings.Join(slices.Compact(names), ", ")+` are truncated to `+
 			`milliseconds `+why)
 	}
-	stage, last := `a stage in "with"`, "first(), last(), min_by() and max_by() keep all digits"
+	stage := `a stage in "with"`
 	if b.Query.Statement != nil {
-		stage, last = "a subquery in WITH", "DISTINCT ON keeps all digits of the row that it selects"
+		stage = "a subquery in WITH"
 	}
 	for _, s := range sources {
-		// A non-SQL upstream query over change data capture events loses no digits: it passes times on as text.
-		if s.Writer != nil && (!s.Writer.Evolves || s.Writer.HasSQL) {
+		// SQL and queries over change data capture events lose no digits: they pass times on as text.
+		if s.Writer != nil && !s.Writer.Evolves && !s.Writer.HasSQL {
 			add(fineTimes(s), "in the results of query "+s.Writer.Name+": to keep all digits, make that query "+stage)
 		}
 	}
-	if slices.ContainsFunc(sources, func(s *sourcebind.Source) bool { return s.Details }) {
-		add(groupedFineTimes(b), "in group keys, distinct rows, min() and max(); "+last)
+	if b.Query.Statement == nil && slices.ContainsFunc(sources, func(s *sourcebind.Source) bool { return s.Details }) {
 		add(truncatedKeyFields(sinks, row), `in the key of the sink, so rows within one millisecond replace each other`)
 	}
 	return warnings
@@ -77,32 +74,6 @@ func fineTimeFields(row *codecs.Type) (names []string) {
 	for _, f := range row.Fields {
 		if hasFineTimes(f.Type) {
 			names = append(names, f.Name)
-		}
-	}
-	return names
-}
-
-// groupedFineTimes returns the group keys and the arguments of min and max that have sub-millisecond times.
-func groupedFineTimes(b *sourcebind.Binding) (names []string) {
-	if b.Query.Statement != nil {
-		return b.Query.Statement.Query.GroupedValues(b.SchemaType, hasFineTimes)
-	}
-	add := func(e *expr.Expr) {
-		if hasFineTimes(e.Type()) {
-			names = append(names, e.String())
-		}
-	}
-	for _, stage := range b.Query.Tree() {
-		for _, n := range stage.Chain() {
-			op, _ := n.Op.(relation.Aggregate)
-			for _, k := range op.Keys {
-				add(k.Expr.Tree)
-			}
-			for _, c := range op.Calls {
-				if c.Function.Fn == "min" || c.Function.Fn == "max" {
-					add(c.Function.Arg)
-				}
-			}
 		}
 	}
 	return names

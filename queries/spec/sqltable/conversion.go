@@ -3,6 +3,7 @@ package sqltable
 import (
 	"cmp"
 	"encoding/base64"
+	"math/big"
 	"regexp"
 	"strconv"
 	"strings"
@@ -194,7 +195,8 @@ func (c *conversion) timestamp(t sqltype.Type, v codecs.Value, at time.Time) (co
 }
 
 func (c *conversion) timeOfNumber(t sqltype.Type, v codecs.Value) (codecs.Value, error) {
-	if !v.IsFinite() || v.Kind != codecs.Int && c.unit == codecs.UnstatedUnit && !sqltype.Digits(v).IsWhole() {
+	if !v.IsFinite() || v.Kind != codecs.Int && c.unit == codecs.UnstatedUnit && !sqltype.Digits(v).IsWhole() &&
+		codecs.PlausibleUnit(v) != codecs.Milliseconds {
 		return v, mismatch(t, v) // a fraction suggests seconds
 	}
 	if t.Base == sqltype.Date && v.Kind == codecs.Int && v.Int() < 1e8 && codecs.ApparentUnit(v) == codecs.Dates {
@@ -208,12 +210,13 @@ func (c *conversion) timeOfNumber(t sqltype.Type, v codecs.Value) (codecs.Value,
 		return v, mismatch(t, v)
 	}
 	if v.Kind == codecs.Int && c.unit == codecs.UnstatedUnit {
-		return c.timestamp(t, v, time.UnixMilli(v.Int()))
+		return c.timestamp(t, v, time.UnixMilli(v.Int()).Add(time.Duration(v.Detail().Nanos())))
 	}
 	places := [...]int{
 		codecs.UnstatedUnit: 3, codecs.Seconds: 6, codecs.Milliseconds: 3, codecs.Microseconds: 0, codecs.Nanoseconds: -3,
 	}
 	micros := sqltype.Digits(v).Shift(places[c.unit]).Round(0).Big()
+	micros.Add(micros, big.NewInt(v.Detail().Nanos()/1000))
 	if !micros.IsInt64() {
 		return v, mismatch(t, v)
 	}

@@ -105,7 +105,11 @@ func passing(convert unary, t sqltype.Type) direct {
 			case v.Detail() == 0:
 				return convert(v)
 			}
-			converted, err := convert(v.WithoutDetail())
+			cell := v
+			if v.Kind != codecs.Int || !t.IsTime() { // else the detail has the microseconds
+				cell = v.WithoutDetail()
+			}
+			converted, err := convert(cell)
 			return t.KeepDetail(converted, v), err
 		})
 	}

@@ -57,7 +57,7 @@ func (b *Binding) bindFormat(s *topicSource) {
 		return
 	}
 	s.Format, s.FormatID = f, formatID(f, q)
-	s.Details = q.Details
+	s.Details = q.Details && (b.Details.Records || b.Details.Columns)
 	s.replacedMessage = b.replacedMessage(s, q)
 	s.Message = q.Message
 	s.UnpacksAny = q.UnpackAny && s.Protobuf().HasAny

@@ -38,7 +38,7 @@ type Source struct {
 	// Options controls how the values in change data capture records are converted. It is nil if there is no envelope.
 	Options    *debezium.Options
 	Message    string // the Protobuf message named by the option "message"
-	Details    bool   // decoded values keep extra precision (codecs.Detail), such as microseconds
+	Details    bool   // the output needs the codecs.Detail of the decoded values
 	UnpacksAny bool   // the schema has a Protobuf Any, and the decoder unpacks it
 	HasLines   bool   // the records are lines of text, and Format is a linerecord.Format
 

@@ -1,0 +1,114 @@
+package queries
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/codecs"
+	"leat/codecs/formats"
+	"leat/queries/plan"
+)
+
+// TestMicrosecondsOfRecords: three trades are within one millisecond, and two of them at the same time.
+func TestMicrosecondsOfRecords(t *testing.T) {
+	t.Parallel()
+	const (
+		in      = `"source":{"topic":"in"},`
+		ids     = `,"select":{"v":"id"}`
+		grouped = in + `"emit":"changes","max_state_bytes":1000000,`
+		half    = `2026-01-05T09:00:00.000500Z`
+	)
+	cases := [][2]string{
+		{in + `"filter":"at > '` + half + `'"` + ids, `{"v":1} {"v":3}`},
+		{in + `"filter":"'` + half + `' >= at"` + ids, `{"v":2}`},
+		{in + `"filter":"at in ['2026-01-05T09:00:00.0001Z']"` + ids, `{"v":2}`},
+		{in + `"filter":"at == 1767603600000.1"` + ids, `{"v":2}`},
+		{in + `"filter":"at == 1767603600000 && at == at + 0"` + ids, `{"v":1} {"v":2} {"v":3}`},
+		{in + `"filter":"at < due"` + ids, `{"v":2}`},
+		{grouped + `"aggregate":{"n":"count_distinct(at)","a":"min_by(id, at)","b":"max(at)"}`, `{"n":2,"a":2,"b":1767603600000}`},
+		{grouped + `"group_by":["at"],"aggregate":{"n":"count()"}`, `{"at":1767603600000.1,"n":1} {"at":1767603600000.9,"n":2}`},
+		{`"join":{"left":{"topic":"in"},"right":{"topic":"in"},"on":[["at","at"]],"window":{"within":"1m"}},"emit":"changes",` +
+			`"filter":"left.id < right.id","select":{"l":"left.id","r":"right.id"}`, `{"l":1,"r":3}`},
+		{`"sql":"SELECT count(DISTINCT at) AS n, min(at) AS a FROM \"in\""`, `{"n":2,"a":"2026-01-05T09:00:00.000100Z"}`},
+		{`"sql":"SELECT id FROM \"in\" WHERE at > '` + half + `'"`, `{"id":1} {"id":3}`},
+		{`"sql":"SELECT due - at AS d FROM \"in\" WHERE id = 2"`, `{"d":"PT0.0004S"}`},
+		{`"sql":"SELECT at FROM \"in\" WHERE id = 2","tables":{"in":{"event_time":"at"}}`, `{"at":"2026-01-05T09:00:00.000100Z"}`},
+	}
+	for format, schema := range map[string]string{
+		codecs.FormatAvro: avroRecordOf(`{"name":"id","type":"long"},{"name":"at","type":` + microsType + `},` +
+			`{"name":"due","type":["null",` + microsType + `]}`),
+		codecs.FormatProtobuf: `syntax = "proto3"; import "google/protobuf/timestamp.proto";
+			message T { int64 id = 1; google.protobuf.Timestamp at = 2; google.protobuf.Timestamp due = 3; }`,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newPassScene(t, format, schema)
+			for i, micros := range []int{900, 100, 900} {
+				s.produceRow(fmt.Sprintf(`{"id":%d,"at":"2026-01-05T09:00:00.000%dZ","due":"%s"}`, i+1, micros, half))
+			}
+			for i, c := range cases {
+				s.create(fmt.Sprintf(`{"name":"q%d",%s}`, i, c[0]))
+			}
+			s.start("keys", grouped+`"group_by":["at"],"aggregate":{"n":"count()"},"select":{"at":"at"}`, `,"keep_types":true`)
+			s.start("latest", grouped+`"aggregate":{"at":"max(at)"}`, `,"keep_types":true`)
+			time.Sleep(time.Minute)
+			settle()
+			for i, c := range cases {
+				if got := strings.Join(s.sortedResults(fmt.Sprint("q", i)), " "); got != c[1] {
+					t.Errorf("%s: %s gives %s, want %s", format, c[0], got, c[1])
+				}
+			}
+			for statement, want := range map[string]bool{
+				"at, count(*) FROM t GROUP BY at": true, "id, count(at) FROM t GROUP BY id": false, "at FROM t": false,
+			} {
+				name := fmt.Sprint("stored", len(statement))
+				s.create(`{"name":"` + name + `","sql":"SELECT ` + statement + `","tables":{"t":{"topic":"in"}}}`)
+				if q, _ := s.catalogue.Find(name); plan.IsAffected(q.Parsed, 1) != want {
+					t.Errorf("%s: the upgrade of %s is not %t", format, statement, want)
+				}
+			}
+			first, last := s.written("keys", 2), s.written("latest", 1)
+			if bytes.Equal(first[0], first[1]) || !bytes.HasSuffix(last[0], first[0]) && !bytes.HasSuffix(last[0], first[1]) {
+				t.Errorf("%s: the sinks have the keys %x and the maximum %x", format, first, last)
+			}
+		})
+	}
+}
+
+// produceRow encodes a row with the schema of the scene, and appends it.
+func (s *passScene) produceRow(row string) {
+	s.t.Helper()
+	codec, err := formats.AvroCodec(s.schema)
+	if s.format == codecs.FormatProtobuf {
+		codec, err = formats.ProtobufCodec(s.schema, "")
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	record, err := codec.AppendRecord(nil, []byte(row))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.produce(record)
+}
+
+// TestFractionsOfDurations: the mean and the sum of durations below a millisecond are not 0.
+func TestFractionsOfDurations(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newPassScene(t, codecs.FormatProtobuf,
+			`syntax = "proto3"; import "google/protobuf/duration.proto"; message T { google.protobuf.Duration d = 1; }`)
+		for _, d := range []string{"0.00075s", "0.00075s", "0.001s", "-0.00025s"} {
+			s.produceRow(`{"d":"` + d + `"}`)
+		}
+		s.create(`{"name":"q","source":{"topic":"in"},"emit":"changes","max_state_bytes":1000000,` +
+			`"aggregate":{"mean":"avg(d)","total":"sum(d)","n":"count_distinct(d)"}}`)
+		time.Sleep(time.Minute)
+		if got := strings.Join(s.sortedResults("q"), " "); got != `{"mean":0.5625,"total":2,"n":3}` {
+			t.Error(got)
+		}
+	})
+}
