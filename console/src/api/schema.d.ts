@@ -3626,6 +3626,7 @@ export interface operations {
                             headers?: {
                                 [key: string]: string;
                             };
+                            headers_b64?: string[][];
                             key: string | null;
                             key_b64?: string;
                             offset: number;
@@ -3635,6 +3636,7 @@ export interface operations {
                             text?: string;
                             time_ms: number;
                             value: unknown;
+                            value_b64?: string;
                         }[];
                         scanned: number;
                         warnings?: string[];
@@ -3686,6 +3688,7 @@ export interface operations {
                             headers?: {
                                 [key: string]: string;
                             };
+                            headers_b64?: string[][];
                             key: string | null;
                             key_b64?: string;
                             offset: number;
@@ -3695,6 +3698,7 @@ export interface operations {
                             text?: string;
                             time_ms: number;
                             value: unknown;
+                            value_b64?: string;
                         }[];
                         scanned: number;
                         warnings?: string[];

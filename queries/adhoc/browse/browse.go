@@ -79,8 +79,29 @@ type Record struct {
 
 	Headers map[string]string `json:"headers,omitempty"`
 
+	// ValueBytes is a value that is not UTF-8 and cannot be decoded, unless it is longer than Text may be.
+	ValueBytes []byte `json:"value_b64,omitempty"`
+	// HeaderBytes has the name and the value of each header if one of them is not UTF-8.
+	HeaderBytes [][][]byte `json:"headers_b64,omitempty"`
+
 	KeyBytes   []byte          `json:"key_b64,omitempty"`     // of a key that is not UTF-8
 	DecodedKey json.RawMessage `json:"decoded_key,omitempty"` // of a key that has a schema
+}
+
+func (r *Record) setHeaders(headers log.Headers) {
+	var all [][][]byte
+	isText := true
+	for name, value := range headers.All() {
+		if r.Headers == nil {
+			r.Headers = make(map[string]string)
+		}
+		r.Headers[string(name)] = string(value)
+		all = append(all, [][]byte{append([]byte{}, name...), append([]byte{}, value...)})
+		isText = isText && utf8.Valid(name) && utf8.Valid(value)
+	}
+	if !isText {
+		r.HeaderBytes = all
+	}
 }
 
 // Result has the records in the order of append time.
@@ -335,17 +356,14 @@ func (s *scan) take(ctx context.Context, p int32, records []log.Record) error {
 				found.Reason = ""
 			}
 		}
-		for name, value := range r.Headers.All() {
-			if found.Headers == nil {
-				found.Headers = make(map[string]string)
-			}
-			found.Headers[string(name)] = string(value)
-		}
+		found.setHeaders(r.Headers)
 		if !bad {
 			found.Value = codecs.AppendJSON(nil, s.shorten.Apply(b.Columns.Cols[s.whole].Value(row)))
 		}
 		if found.Reason != "" && utf8.Valid(r.Value) {
 			found.Text = output.Truncate(string(r.Value[:min(len(r.Value), maxText+1)]), maxText)
+		} else if found.Reason != "" && len(r.Value) <= maxText {
+			found.ValueBytes = slices.Clone(r.Value)
 		}
 		if len(s.text) > 0 && !s.in(spelledOut(found.Value)) && !s.inRecord(r) {
 			continue

@@ -1,7 +1,9 @@
 package browse
 
 import (
+	"encoding/json"
 	"math"
+	"strings"
 	"testing"
 
 	"leat/codecs/formats"
@@ -27,5 +29,20 @@ func TestKeysWithSchemas(t *testing.T) {
 		if r := found.Records; err != nil || len(r) != 1 || string(r[0].DecodedKey) != `{"id":100}` || string(r[0].KeyBytes) != key {
 			t.Errorf("%s: %+v, %v", filter, found, err)
 		}
+	}
+}
+
+func TestBrowseShowsBinaryValuesAndHeaders(t *testing.T) {
+	t.Parallel()
+	b := querytest.Bus(t, nil)
+	var block log.Block
+	block.AddWithHeaders(log.Headers{}.Append([]byte("h"), []byte{0xfe}), nil, []byte{0xff})
+	if err := b.AppendBlock("in", 0, block); err != nil {
+		t.Fatal(err)
+	}
+	found, err := (&Browser{Topics: b}).Browse(t.Context(), Request{Topic: "in", Since: math.MinInt64, Limit: 1})
+	text, _ := json.Marshal(found.Records)
+	if err != nil || !strings.Contains(string(text), `"value_b64":"/w==","headers_b64":[["aA==","/g=="]]`) {
+		t.Errorf("%s, %v", text, err)
 	}
 }
