@@ -70,7 +70,7 @@ type appendTimes struct {
 	} `json:"timing"`
 }
 
-// message is a record. Bytes that are no text are also in the members with _b64, and all are if the request asks for it.
+// message is a record. The members with _b64 have the bytes that are no text, or all if the request asks for it.
 type message struct {
 	Offset    int64             `json:"offset"`
 	Partition int32             `json:"partition"`

@@ -12,8 +12,8 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// unknownEnd means that only the end of the response shows the end of an object. Google Cloud Storage sends no length if
-// it decompresses one.
+// unknownEnd means that only the end of the response shows the end of an object. Google Cloud Storage sends no length
+// if it decompresses one.
 const unknownEnd = math.MaxInt64
 
 // download reads one version of an object.

@@ -25,8 +25,8 @@ func Integer(v codecs.Value) (i int64, ok bool) {
 	return v.Int(), v.Kind == codecs.Int
 }
 
-// Whole returns a whole number of up to 64 bits as an Int or a Uint, and any other value as it is. The digits with which
-// the number was written count, not the nearest float64.
+// Whole returns a whole number of up to 64 bits as an Int or a Uint, and any other value as it is. The digits with
+// which the number was written count, not the nearest float64.
 func Whole(v codecs.Value) codecs.Value {
 	const exactDigits = 15
 	if v.Kind != codecs.Float && v.Kind != codecs.Decimal {

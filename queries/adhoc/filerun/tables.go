@@ -49,8 +49,9 @@ func (s fileTopics) checkColumns(p *plan.Plan) error {
 			leads := func(path codecs.Path) bool {
 				return len(path.Steps()) == 0 || strings.EqualFold(path.Steps()[0].Member, column)
 			}
+			passesRecords := p.Row == nil || len(p.Row.Fields) == 0
 			return slices.ContainsFunc(p.Sources, func(source plan.Source) bool {
-				return source.Topic == topic && slices.ContainsFunc(source.Paths, leads)
+				return source.Topic == topic && (passesRecords || slices.ContainsFunc(source.Paths, leads))
 			})
 		}
 		for _, column := range slices.Sorted(maps.Keys(a.early)) {
