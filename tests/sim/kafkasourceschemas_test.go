@@ -37,20 +37,22 @@ func TestKafkaSourceTranslatesAvro(t *testing.T) {
 		s.expect(200, "GET /subjects/prod.t-value/versions", "", "[1,2]")
 		s.expect(201, "POST /queries", `{"name":"q","source":{"topic":"prod.t","start":"earliest"},"select":{"n":"n"}}`)
 		send("t", "", future+"\x06\x06")
-		s.awaitAnswer("/queries/q", `"dead_lettered":1`)
+		s.awaitTopic("t", store.Waiting, "stands for another schema")
 
 		if registerSchema(s.registry, "later", avroOfLongs("n", "y"), "") != future {
 			t.Fatal("the new schema does not have the ID that was unknown")
 		}
+		s.awaitAnswer("/queries/q", `"used":3`)
+		last := registerSchema(s.registry, "last", avroOfLongs("n", "w"), "")
 		sim.Kill(s.registry.Nodes()...)
-		send("t", "", future+"\x08\x08")
+		send("t", "", last+"\x08\x08")
 		send("t", "", second+"\x0a")
 		send("raw", key, second)
 		s.awaitTopic("t", store.Waiting, "registry")
 		s.wantCopy("raw", 1)
 		s.expect(200, "GET /sources/prod", "", `"records":3`)
 		s.registry.Nodes()[0].Start()
-		s.awaitAnswer("/queries/q", `"used":4`)
+		s.awaitAnswer("/queries/q", `"used":5`)
 		got := committedRecords(s.Cluster, "prod.t", 5)
 		localKey := registerSchema(s.Cluster, "prod.t-key", avroOfLongs("k"), "")
 		if string(got[0].Key) != localKey+"\x02" || localKey == key || string(got[1].Key) != long {
