@@ -96,10 +96,14 @@ func testSlotGaps(t *testing.T, server *testenv.Postgres) {
 	s.follow().wantReason("orders", "slot is ahead")
 
 	s.pause()
+	missed := s.table("orders").MissedMs
 	s.slot("pg_drop_replication_slot(slot_name)")
 	s.sql("UPDATE orders SET id = 3")
 	s.wantWarning("does not exist")
 	s.follow().wantReason("orders", "slot has been dropped")
+	if again := s.table("orders").MissedMs; missed == 0 || again <= missed {
+		t.Errorf("the table has missed changes at %d and at %d", missed, again)
+	}
 
 	s.sql("DROP PUBLICATION " + slots.Name(s.source) + "; UPDATE orders SET id = 4")
 	s.failure()
