@@ -69,7 +69,8 @@ func (e exactTotals) put(p *Groups, w []uint64, n uint64, totals []*big.Float) {
 
 func (e exactTotals) change(p *Groups, w []uint64, in *operand, apply func(z, x, y *big.Float) *big.Float, n uint64) {
 	totals, _ := e.totals(p.textAt(w[1]))
-	if last := totals[len(totals)-1]; !in.v.IsFinite() || e.by && !in.by.IsFinite() {
+	last := totals[len(totals)-1]
+	if !in.v.IsFinite() || e.by && !in.by.IsFinite() {
 		apply(last, last, big.NewFloat(1))
 		e.put(p, w, w[0]+n, totals)
 		return

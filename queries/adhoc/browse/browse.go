@@ -384,7 +384,8 @@ func (s *scan) holds(row int) bool {
 	s.batch.BeginRow()
 	v, err := s.filter.Eval(&s.batch, row)
 	if err != nil && s.failure == nil && !errors.Is(err, dataflow.ErrStopped) {
-		s.failure = output.FilterError(fmt.Errorf("partition %d, offset %d: %w", s.batch.Partition, s.batch.Offsets[row], err))
+		err = fmt.Errorf("partition %d, offset %d: %w", s.batch.Partition, s.batch.Offsets[row], err)
+		s.failure = output.FilterError(err)
 	}
 	return err == nil && v.Bool()
 }

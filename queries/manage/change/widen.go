@@ -66,7 +66,8 @@ func (s *Service) planWidening(
 	if tables == nil {
 		return "no wider type has room for the value", nil
 	}
-	if next.Handover = v.Handover; v == q {
+	next.Handover = v.Handover
+	if v == q {
 		next.Handover = &catalogue.Handover{}
 	}
 	p, compileErr, err := s.compiler.recompile(ctx, v, tables, next)
@@ -110,7 +111,8 @@ func (s *Service) planWiderHandover(
 	if err != nil {
 		return "", err
 	}
-	if next.Handover.AllowLoss = allowsLoss; allowsLoss {
+	next.Handover.AllowLoss = allowsLoss
+	if allowsLoss {
 		return "", nil
 	}
 	return strings.Join(f.losses.Texts(), "; "), f.losses.Err()
@@ -131,8 +133,9 @@ const invalidStatement = "its statement would be invalid: "
 // widenRefusal returns the end of the error with which version v fails.
 func widenRefusal(v *catalogue.Query, m *runner.AwaitedMisfit, obstacle string) error {
 	remedy := `declare the columns with CREATE TABLE, or in "tables" of a spec`
-	// Otherwise the changed query would be refused, because it infers the wider type from the newest records.
-	if subject := monitor.SubjectOf(v); !strings.HasPrefix(obstacle, invalidStatement) {
+	subject := monitor.SubjectOf(v)
+	// A change that adds on_error infers the wider type from the newest records, so its statement has to be valid.
+	if !strings.HasPrefix(obstacle, invalidStatement) {
 		remedy = "add " + subject.OnError() + " with " + subject.Edit()
 	}
 	return fmt.Errorf("the columns were inferred from other records, and the query cannot be replaced by one that reads "+

@@ -131,7 +131,8 @@ func (s *starDecoder) Decode(values [][]byte, into *codecs.Columns) []codecs.Row
 	var row, at int
 	check := func(name, value []byte) {
 		usual := at < len(s.table.Columns) && s.table.Columns[at].Name == string(name)
-		if at++; usual || s.columns[string(name)] || value[0] == 'n' || !s.table.takesColumn(string(name)) {
+		at++
+		if usual || s.columns[string(name)] || value[0] == 'n' || !s.table.takesColumn(string(name)) {
 			return
 		}
 		sample := &Definition{Sampled: true}
@@ -141,7 +142,8 @@ func (s *starDecoder) Decode(values [][]byte, into *codecs.Columns) []codecs.Row
 		s.bad = append(s.bad, codecs.RowError{Row: row, Reason: err.WithHint("%s", m.hint()).Error()})
 	}
 	for row = range values {
-		if at = 0; rows.Kinds[row] == codecs.Object {
+		at = 0
+		if rows.Kinds[row] == codecs.Object {
 			codecs.EachPart(unsafe.Slice(unsafe.StringData(rows.Strs[row]), len(rows.Strs[row])), check)
 		}
 	}
@@ -164,7 +166,8 @@ func (c *Catalog) MarkStarred(bind func(Resolver) (*sql.Query, error)) {
 		}
 		probe := c.Pins()
 		for other, same := range c.entries {
-			if d := probe.Tables[other]; same == e {
+			if same == e {
+				d := probe.Tables[other]
 				d.Columns = append(slices.Clip(d.Columns), Column{Name: probeColumn, Type: sqltype.Of(sqltype.JSONB)})
 			}
 		}

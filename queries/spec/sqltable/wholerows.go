@@ -62,7 +62,8 @@ func (d *Definition) wholePaths(paths []codecs.Path) []codecs.Path {
 func (d *Definition) Decoding(
 	plain func([]codecs.Path) codecs.Decoder, paths []codecs.Path, zone *time.Location,
 ) codecs.Decoder {
-	if records := plain; d.Starred {
+	if d.Starred {
+		records := plain
 		plain = func(read []codecs.Path) codecs.Decoder { return d.newStarDecoder(records, read) }
 	}
 	all := d.wholePaths(paths)

@@ -28,7 +28,8 @@ func DecodeChecked(e *Expr, stored *codecs.Type, check func(codecs.Value) error)
 	}
 	f := function{name: "decoded", hidden: true, safe: declared, notation: declared, keeps: keptCells(t)}
 	decode := decoderOf(t)
-	if unchecked := decode; check != nil {
+	if check != nil {
+		unchecked := decode
 		decode = func(cell codecs.Value) (codecs.Value, error) {
 			if err := check(cell); err != nil {
 				return cell, err
