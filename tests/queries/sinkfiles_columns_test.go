@@ -31,9 +31,9 @@ func (l lake) rowsIn(t *testing.T, folder string) (rows []string) {
 	return rows
 }
 
-var advisedColumns = regexp.MustCompile(`declare ("columns": .*) in the sink`)
+var advisedColumns = regexp.MustCompile(`declare ("columns": .*?) in the sink`)
 
-// If a later batch does not fit the columns of the first, the warning suggests a declaration. With that declaration,
+// If a later batch does not fit the columns of the first, the status suggests a declaration. With that declaration,
 // each file has all columns and all values.
 func TestAdvisedColumnsHoldAllValues(t *testing.T) {
 	t.Parallel()
@@ -62,9 +62,10 @@ func TestAdvisedColumnsHoldAllValues(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			querytest.Append(t, b, 0, c.later)
 			time.Sleep(2 * time.Second)
-			advice := advisedColumns.FindStringSubmatch(strings.Join(m.status("q").Warnings, "\n"))
+			status := m.status("q")
+			advice := advisedColumns.FindStringSubmatch(fmt.Sprint(status.Waiting, status.Warnings))
 			if advice == nil || advice[1] != `"columns": `+c.declared {
-				t.Fatalf("%s after %s gives %q, want %s", c.later, c.first, m.status("q").Warnings, c.declared)
+				t.Fatalf("%s after %s gives %q, want %s", c.later, c.first, fmt.Sprint(status.Waiting, status.Warnings), c.declared)
 			}
 			// The new run cannot see the later row in a sample, so only the declaration helps.
 			b = querytest.Bus(t, []string{c.first})
@@ -155,7 +156,7 @@ func TestSampleKeepsTheKindOfAColumn(t *testing.T) {
 		l, b := newLake(t), querytest.Bus(t, []string{`{"n":"junk","o":{"m":[1]}}`})
 		m := l.start(t, b)
 		defer m.stop()
-		m.create(toFiles(`,"start":"latest"}`, `,"max_bytes":1`))
+		m.create(toFiles(`,"start":"latest"},`+withErrors, `,"max_bytes":1`))
 		for _, row := range []string{`{"n":1,"o":{"m":2}}`, `{"n":"x","o":{"m":"y"}}`} {
 			querytest.Append(t, b, 0, row)
 			time.Sleep(time.Second)

@@ -38,7 +38,9 @@ func (l lake) start(t *testing.T, b *fakebus.Bus, options ...func(*manage.Manage
 		t.Fatal(err)
 	}
 	b.SetTime(time.Now().UnixMilli())
-	return startManager(t, b, "one", append(options, func(c *manage.ManagerConfig) { c.SinkKinds = connectors.Outside{Files: places}.SinkKinds() })...)
+	return startManager(t, b, "one", append(options, func(c *manage.ManagerConfig) {
+		c.SinkKinds, c.Sinks = connectors.Outside{Files: places}.SinkKinds(), b.Sinks()
+	})...)
 }
 
 // names returns the names of all files, also those beside the place.
@@ -126,6 +128,10 @@ func TestFilesAreClosedByTimeOrSize(t *testing.T) {
 		l.want(t, `q/q-0 {"n":0}`, `q/q-0 {"n":1}`)
 		b.SetTime(time.Now().UnixMilli())
 		querytest.Append(t, b, 0, `{"n":2}`, `{"n":3}`, `{"n":4.5}`, `{"n":5}`)
+		l.want(t, `q/q-0 {"n":0}`, `q/q-0 {"n":1}`) // the batch waits, because 4.5 does not fit
+		if _, err := m.edit(toFiles(`},`+withErrors, `,"every":"1m","max_bytes":21`)); err != nil {
+			t.Fatal(err)
+		}
 		l.want(t, `q/q-0 {"n":0}`, `q/q-0 {"n":1}`, `q/q-2 {"n":2}`, `q/q-2 {"n":3}`, `q/q-2 {"n":null,"_rest":{"n":4.5}}`)
 		m.wantSinkWarning("q", `1 of its rows with a value in the column "_rest"`)
 	})

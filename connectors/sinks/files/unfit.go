@@ -6,13 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"leat/codecs"
+	"leat/codecs/parquetfile"
 	"leat/queries/sink"
 )
 
 // A Parquet column whose type the spec or the plan gives refuses the values that do not fit it. These are found while
 // a file is encoded, so batches without them are encoded only once.
+//
+// So does an inferred column. It cannot get a wider type in later files, because readers take the types of a folder's
+// first file. With "on_error", its values go to parquetfile.Rest instead.
 
 var errUnfit = errors.New("a value does not fit its column")
 
@@ -20,6 +25,9 @@ var errUnfit = errors.New("a value does not fit its column")
 type unfitRows struct {
 	typed   map[string]bool   // the columns whose types are not inferred
 	reasons map[string]string // by the text of the row
+
+	writer *writer
+	probe  *parquetfile.Schema // a copy of the columns that finds the wider types; nil with "on_error"
 }
 
 func (t *writer) newUnfitRows(ctx context.Context) (*unfitRows, error) {
@@ -27,7 +35,10 @@ func (t *writer) newUnfitRows(ctx context.Context) (*unfitRows, error) {
 		return nil, nil
 	}
 	planned, err := t.plannedFields(ctx)
-	u := &unfitRows{typed: map[string]bool{}, reasons: map[string]string{}}
+	u := &unfitRows{typed: map[string]bool{}, reasons: map[string]string{}, writer: t}
+	if t.OnRefusal != sink.DeadLetter {
+		u.probe = t.newProbe()
+	}
 	for _, f := range slices.Concat(planned, t.fieldsInFiles(t.columns)) {
 		isInferred := f.Type == nil || f.Type.Contains(func(part *codecs.Type) bool { return !part.Known() })
 		u.typed[f.Name] = !isInferred && !slices.Contains(t.partitionBy, f.Name)
@@ -46,7 +57,39 @@ func (u *unfitRows) note(row, rest []byte) (isUnfit bool) {
 			u.reasons[string(row)] = fmt.Sprintf("field %q: %s does not fit its column", name, codecs.Excerpt(string(value)))
 		}
 	})
-	return isUnfit
+	return isUnfit || u.probe != nil && u.noteInferred(row, rest)
+}
+
+// noteInferred is note for the columns with inferred types. The reason has the declaration that the row needs.
+func (u *unfitRows) noteInferred(row, rest []byte) (isUnfit bool) {
+	u.probe.Widen(rest)
+	var declarations []string
+	for _, c := range u.probe.Fields {
+		if c.TooNarrow() {
+			name := memberOf(c.Name, u.writer.Sink.Changes, u.writer.saved.AddsKey)
+			declarations = append(declarations, string(codecs.AppendJSONString(nil, name))+": "+c.Declaration())
+		}
+	}
+	if declarations == nil {
+		return false
+	}
+	u.reasons[string(row)] = `it does not fit the inferred types: declare "columns": {` +
+		strings.Join(declarations, ", ") + "} in the sink" + writeAgain
+	u.probe = u.writer.newProbe()
+	return true
+}
+
+// newProbe returns a copy of the columns as the files have them, without what Widen has found.
+func (t *writer) newProbe() *parquetfile.Schema {
+	var own func(c *parquetfile.Column) *parquetfile.Column
+	own = func(c *parquetfile.Column) *parquetfile.Column {
+		twin := &parquetfile.Column{Name: c.Name, Type: c.Type, Precision: c.Precision, Scale: c.Scale}
+		for _, f := range c.Fields {
+			twin.Fields = append(twin.Fields, own(f))
+		}
+		return twin
+	}
+	return &parquetfile.Schema{Column: *own(&t.saved.Columns.Column)}
 }
 
 // refuseUnfit removes the unfit rows from all files of a batch and turns them into dead letters, if the policy allows
