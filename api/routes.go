@@ -207,7 +207,7 @@ func routeTable(h handlers) []route {
 			answers(h.definitions.Apply).reads(queries.DefinitionFiles{}),
 			"Compare the definitions with files, and make them match."},
 
-		{"POST", "/queries", access.Query, []string{"node"},
+		{"POST", "/queries", access.Query, []string{"node", consent},
 			sends[queries.Created](h.queries.Create).reads(querySpec{}).creates(),
 			"Start a query."},
 		{"POST", "/queries/validate", access.Query, nil, answers(h.queries.Validate).reads(querySpec{}),

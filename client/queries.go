@@ -55,7 +55,8 @@ type Accepted struct {
 // Create creates and starts a query from a JSON spec. Creating the same query again is not an error. The Error for an
 // invalid spec lists all its Problems.
 func (q Queries) Create(ctx context.Context, spec []byte) (done Accepted, err error) {
-	return q.send(ctx, http.MethodPost, "/queries", q.withNode(url.Values{}), spec)
+	query := q.withNode(setFlags(map[string]bool{"allow_loss": q.allowLoss}))
+	return q.send(ctx, http.MethodPost, "/queries", query, spec)
 }
 
 // Validate checks a spec without creating a query.

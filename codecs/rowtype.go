@@ -25,6 +25,8 @@ type Type struct {
 	Single bool
 	// Width is the number of characters to which texts are filled with spaces, as in char(n); 0 if they are not.
 	Width int
+	// Caseless means that texts which differ only in their case are equal, as in citext.
+	Caseless bool
 	// Fractions is set for the dates and times of Parquet files, whose texts have all digits of their unit. Bit n is set
 	// if a text can have n digits after the seconds. A date has none.
 	Fractions uint16
@@ -146,6 +148,7 @@ func (t *Type) Or(other *Type) *Type {
 	both := &Type{Kinds: t.Kinds | other.Kinds, Fractions: t.Fractions | other.Fractions}
 	both.Annotation, both.Single = t.annotationWith(other), t.singleWith(other)
 	both.Logical, both.Declared = common(t, other, t.Logical, other.Logical), common(t, other, t.Declared, other.Declared)
+	both.Caseless = t.Caseless || other.Caseless
 	if t.CellKinds|other.CellKinds != 0 {
 		both.CellKinds = t.Cells() | other.Cells()
 	}

@@ -33,6 +33,10 @@ var Seeds = Feature{Since: V09, Name: "replacements from stored rows"}
 // partitions.
 var LastingKeys = Feature{Since: V09, Name: "idempotency keys that last five minutes"}
 
+// Meanings are the specs that a node of the last release refuses, or for which it computes other rows.
+var Meanings = Feature{Since: V09, Name: `running totals without a limit or "emit", percentages in quotes, ` +
+	`citext in specs, or "table": false on the right of a join`}
+
 // Has reports whether a cluster of version v may use f.
 func (v Version) Has(f Feature) bool { return v >= f.Since }
 

@@ -9,14 +9,7 @@ import (
 var count = Function{
 	Name: "count", Doc: "the number of rows, or of those where x is not null",
 	CountsRows: true, AnyLength: true, InAnyOrder: true,
-	Type: anInteger,
-	Notice: func(x Argument, _ int64) string {
-		if x.Text == "" || x.IsField || x.Type.Kinds.Values() != codecs.Kinds(codecs.Bool) {
-			return ""
-		}
-		return "count(" + x.Text + `) counts the rows where that is false too; without them it is {"fn": "count", ` +
-			`"filter": …, "as": …} in a list`
-	},
+	Type:  anInteger,
 	words: counts{}, ofTables: counts{},
 }
 

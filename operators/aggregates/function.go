@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"leat/codecs"
 )
@@ -44,8 +45,6 @@ type Function struct {
 
 	// Type returns the type of the result.
 	Type func(x Argument) *codecs.Type
-	// Notice explains a call that has another meaning in other languages. It returns "" for all others. nil = none.
-	Notice func(x Argument, param int64) string
 
 	// What the function keeps of a group: a fixed number of words, or a bag. One of them is nil.
 	words words
@@ -86,8 +85,6 @@ func Named(name string) *Function {
 
 // Argument is what is known of the first argument of a call before there are rows.
 type Argument struct {
-	Text    string // in the normal form of expressions; "" if there is none
-	IsField bool   // it is a field, nothing computed
 	// Type is the type of the values. For a function that takes only numbers, it is that of their sum.
 	Type *codecs.Type
 }
@@ -100,6 +97,8 @@ type Second struct {
 	Min, Max int64
 	Digits   int
 	IsText   bool // it is a string, see Spec.Separator
+	// IsPercent means that the number may also be written like "0.5%".
+	IsPercent bool
 }
 
 // SecondNames returns the names of all second arguments.
@@ -123,6 +122,9 @@ func (s *Second) IsExpr() bool { return !s.IsNumber() && !s.IsText }
 func (s *Second) Constant(v codecs.Value) (param int64, separator string, ok bool) {
 	if s.IsText {
 		return 0, v.Str, v.Kind == codecs.String && len(v.Str) <= maxSeparatorBytes
+	}
+	if digits, found := strings.CutSuffix(v.Str, "%"); found && s.IsPercent && v.Kind == codecs.String {
+		v, _ = codecs.ParseNumber(digits)
 	}
 	param, ok = s.Param(v)
 	return param, "", ok

@@ -1,7 +1,6 @@
 package aggregates
 
 import (
-	"fmt"
 	"math"
 
 	"leat/codecs"
@@ -15,16 +14,14 @@ var percentile = Function{
 	Doc: "the smallest value that has at least p percent of all values at or below it; p is from 0 to 100, " +
 		"with up to 3 decimals",
 	Numbers: true, Intervals: true, InAnyOrder: true, Type: oneOfThem,
-	Notice: func(x Argument, param int64) string { return noticeOfPercent("percentile", x, param) },
-	bag:    tallies{arranged: byRank, ranking: ranking{nearestRank, firstOfRanks}},
+	bag: tallies{arranged: byRank, ranking: ranking{nearestRank, firstOfRanks}},
 }
 
 var continuousPercentile = Function{
 	Name: "percentile_cont", Second: &percent,
 	Doc:     "a percentile as a float, interpolated between the two nearest values; with p = 50, the median",
 	Numbers: true, InAnyOrder: true, Type: aFloat,
-	Notice: func(x Argument, param int64) string { return noticeOfPercent("percentile_cont", x, param) },
-	bag:    tallies{arranged: byRank, ranking: ranking{surroundingRanks, betweenRanks}},
+	bag: tallies{arranged: byRank, ranking: ranking{surroundingRanks, betweenRanks}},
 }
 
 var approxPercentile = Function{
@@ -36,7 +33,6 @@ var approxPercentile = Function{
 		}
 		return likeThem(x)
 	},
-	Notice: func(x Argument, param int64) string { return noticeOfPercent("approx_percentile", x, param) },
 	bag: tallies{coarse: coarse, arranged: byRank, ranking: ranking{nearestRank,
 		func(_ *accumulator, key, _ []byte, _ float64) codecs.Value {
 			v, _, _ := codecs.DecodeKey(key) // a float, whatever the type of the values
@@ -105,15 +101,7 @@ func betweenRanks(a *accumulator, first, second []byte, share float64) codecs.Va
 
 var percent = Second{
 	Name: "p", Meaning: "%s takes a number from 0 to 100 with at most 3 decimals, as 99.9", Max: 100, Digits: 3,
-}
-
-// noticeOfPercent explains a percentage below 1, which is a fraction of 1 in other languages.
-func noticeOfPercent(fn string, x Argument, thousandths int64) string {
-	if thousandths <= 0 || thousandths >= 1000 {
-		return ""
-	}
-	return fmt.Sprintf("%s(%s, %v) means %[3]v percent; for %v percent write %[1]s(%[2]s, %[4]v)", fn, x.Text,
-		float64(thousandths)/1000, float64(thousandths)/10)
+	IsPercent: true,
 }
 
 // approx_percentile is percentile of values that are rounded to 8 significant bits. So it is at most one part in 256

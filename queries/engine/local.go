@@ -33,6 +33,7 @@ type LocalConfig struct {
 // RunLocal runs a plan over everything in the topics, closes every window and stores nothing.
 // "start", "until" and "idle_timeout" are ignored, changes are not emitted, and sinks are not
 // written to. A row is late only in a source that states a delay. Otherwise it is the same job as in a node.
+// If the first records contradict the query, it fails before its first row.
 //
 // Output is called from the calling goroutine, epoch by epoch. The counts are those of the last epoch, even after an
 // error. An error either has a fault.Kind or comes from Output.
@@ -44,10 +45,23 @@ func RunLocal(ctx context.Context, c LocalConfig) (checkpoint.RowCounts, error) 
 	}
 	p.Changes, p.PairsOnArrival = false, false // which changes are emitted depends on the clock
 	first := &firstRecords{TopicReader: c.Topics, records: map[string][]log.Record{}}
+	check := func() error { return p.MistakesIn(ctx, first.of) }
+	if write := c.Output.Results; write != nil {
+		checkOnce := sync.OnceValue(check)
+		c.Output.Results = func(row []byte) error {
+			if err := checkOnce(); err != nil {
+				return err
+			}
+			return write(row)
+		}
+	}
 	last, err := RunScratch(ctx, Config{
 		Plan: p, Values: c.Values, Clock: c.Clock, Options: c.Options, ReadOnce: true, NowMs: c.NowMs,
 		Strictness: &Strictness{},
 	}, first, c.Output)
+	if mistake := check(); mistake != nil {
+		return last.Rows, mistake
+	}
 	holdsAll := !slices.Equal(p.Delays(), c.Plan.Delays())
 	if waits, _ := p.Waits(); waits && holdsAll && fault.CodeOf(err) == statebudget.CodeStateLimit {
 		err = fmt.Errorf(`%w; or state a delay like "max_out_of_orderness": "1h", because without one all windows stay `+
@@ -56,7 +70,7 @@ func RunLocal(ctx context.Context, c LocalConfig) (checkpoint.RowCounts, error) 
 	if err != nil {
 		err = fmt.Errorf("run query %q: %w", p.Name, err)
 	}
-	named := p.NoticeNames(ctx, func(topic string) []log.Record { return first.records[topic] })
+	named := p.NoticeNames(ctx, first.of)
 	if warnings := append(slices.Clip(last.Warnings), named...); len(warnings) > 0 && c.Output.Warned != nil {
 		c.Output.Warned(warnings)
 	}
@@ -69,6 +83,12 @@ type firstRecords struct {
 
 	mu      sync.Mutex
 	records map[string][]log.Record // by topic; without keys and headers
+}
+
+func (f *firstRecords) of(topic string) []log.Record {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.records[topic]
 }
 
 // Read implements bus.TopicReader.

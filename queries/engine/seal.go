@@ -44,6 +44,9 @@ func (s *sealer) seal(markers []*checkpoint.IdleMarker, completed bool) (next ch
 	if err := s.limits.CheckDisk(); err != nil {
 		return next, err
 	}
+	if err := s.warnings.checkFirstTimes(s.store.Latest()); err != nil {
+		return next, err
+	}
 	if next, err = s.nextCheckpoint(); err != nil {
 		return next, err
 	}

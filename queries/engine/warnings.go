@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"leat/codecs"
 	"leat/queries/engine/internal/state"
@@ -32,6 +34,7 @@ func withWarning(all spec.Warnings, text string) spec.Warnings {
 type warnings struct {
 	flow   *flow
 	limits *state.Limits
+	once   bool // Config.ReadOnce
 
 	notices []string // permanent warnings raised by the job itself
 }
@@ -42,6 +45,22 @@ func (w *warnings) notice(text string) { w.notices = append(w.notices, text) }
 // record sets the warnings of the checkpoint next. last is the checkpoint of the most recently started epoch commit.
 func (w *warnings) record(next, last *checkpoint.Checkpoint) {
 	next.Warnings, next.Pending = w.withLimitWarnings(w.lasting(last, w.flow.graph.Warnings())), nil
+}
+
+// checkFirstTimes returns an error if the first records of a query show that it misreads their event times. Its topics
+// were empty when it was created, or it would have been refused. A later record is only the cause of a warning.
+func (w *warnings) checkFirstTimes(last *checkpoint.Checkpoint) error {
+	if last.Rows.In > 0 || w.once {
+		return nil
+	}
+	for i, times := range w.flow.sources.Times {
+		if _, seems := times.Misread(i); seems != codecs.UnstatedUnit {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second) // for schemas, which the job has
+			defer cancel()
+			return w.flow.plan.MistakesInTopics(ctx, w.flow.topics)
+		}
+	}
+	return nil
 }
 
 // lasting returns the permanent warnings, sorted by text. They come from the last checkpoint, the plan, the job, the

@@ -73,7 +73,7 @@ func (j *Job) connectProgress(c *Config) {
 		flow: &j.flow, epoch: &j.epoch, store: j.store, catchUp: &j.catchUp, progress: &j.progress, changes: &j.changes,
 		finder: c.Moments, tables: c.Tables, report: c.AtCut,
 	}
-	j.warnings = warnings{flow: &j.flow, limits: &j.state.Limits}
+	j.warnings = warnings{flow: &j.flow, limits: &j.state.Limits, once: c.ReadOnce}
 	j.status = status{
 		send: c.Report, flow: &j.flow, epoch: &j.epoch, store: j.store, eventTime: j.eventTime, changes: &j.changes,
 		alignment: &j.alignment, outage: &j.outage,

@@ -2,6 +2,7 @@ package expr
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/expr-lang/expr/ast"
 
@@ -47,7 +48,10 @@ type Aggregate struct {
 	Param  int64 // the second argument, if it is a number, see aggregates.Second.Param
 	Filter *Expr // which rows are taken; nil = every row
 
-	Separator string // the second argument, if it is a string
+	Separator string       // the second argument, if it is a string
+	Constant  codecs.Value // Param or Separator as it is written
+	// ByTime means that Ordered may have times in text, see OrderByTime.
+	ByTime bool
 }
 
 // ParseAggregate parses fn(expr), fn(expr, x) or fn(). An unknown function is not an error: then only Fn is set.
@@ -96,6 +100,7 @@ func (a *Aggregate) parseSecond(w *walker, n ast.Node, fn *aggregates.Function) 
 		return
 	}
 	var fits bool
+	a.Constant = e.value
 	if a.Param, a.Separator, fits = fn.Second.Constant(e.value); (e.op != opLiteral || !fits) && w.failure == nil {
 		w.fail(n, "%s", fn.SecondMeaning())
 	}
@@ -123,12 +128,35 @@ func (a *Aggregate) Check() error {
 	return nil
 }
 
-// Notice explains a call that has another meaning in other languages. It returns "" for all others.
-func (a *Aggregate) Notice() string {
-	if fn := aggregates.Named(a.Fn); fn != nil && fn.Notice != nil {
-		return fn.Notice(a.argument(false), a.Param)
+// Mistake describes a call that has another meaning in other languages. It returns "" for all others.
+func (a *Aggregate) Mistake() string {
+	if p := a.Constant.AsFloat(); a.takesPercent() && a.Constant.IsNumber() && p > 0 && p < 1 {
+		return fmt.Sprintf(`%s takes a percentage, not a fraction: in place of %v, write %v for %[3]v percent, or `+
+			`"%[2]v%%" in quotes for %[2]v percent`, a.Fn, p, float64(a.Param)/10)
+	}
+	if a.Fn == "count" && a.Arg.isCondition() {
+		return fmt.Sprintf("%s would also count the rows where that is false: write count(%s ? 1 : nil) for those where "+
+			"it is true, or count() for all rows", a, a.Arg)
 	}
 	return ""
+}
+
+func (a *Aggregate) takesPercent() bool {
+	fn := aggregates.Named(a.Fn)
+	return fn != nil && fn.Second != nil && fn.Second.IsPercent
+}
+
+// HasQuotedPercent reports whether the second argument is written like "0.5%".
+func (a *Aggregate) HasQuotedPercent() bool {
+	return a.takesPercent() && a.Constant.Kind == codecs.String
+}
+
+// isCondition reports whether e, which may be nil, computes a bool, and has no part that turns false into null.
+func (e *Expr) isCondition() bool {
+	if e == nil || e.kinds&^KindNull != KindBool || slices.ContainsFunc(e.args, (*Expr).isNullLiteral) {
+		return false
+	}
+	return !slices.Contains([]opcode{opLiteral, opField, opPart, opIf, opCoalesce, opTry}, e.plain().op)
 }
 
 // argument describes the first argument. Unless exact is set, its type has only the kinds.
@@ -136,7 +164,7 @@ func (a *Aggregate) argument(exact bool) aggregates.Argument {
 	if a.Arg == nil {
 		return aggregates.Argument{Type: codecs.UnknownType()}
 	}
-	x := aggregates.Argument{Text: a.Arg.String(), IsField: a.Arg.plain().op == opField}
+	var x aggregates.Argument
 	switch numbers := aggregates.Named(a.Fn).Numbers; {
 	case numbers: // the schemas that sinks have registered for averages were derived from the kinds alone
 		x.Type = a.Arg.sumType(exact && a.Fn != "avg")

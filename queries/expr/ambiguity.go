@@ -13,6 +13,8 @@ type Ambiguity struct {
 	Field   codecs.Path
 	Text    string // the part as written
 	Meaning string // what it is: "a string"
+	// Arithmetic means that Text is a difference or a quotient without spaces.
+	Arithmetic bool
 	// Hidden means that Text is a name that the query defines, so no expression in its place can read the field.
 	Hidden bool
 	// Constant means that Text is a field, but that a string without quotes may be meant.
@@ -23,6 +25,8 @@ type Ambiguity struct {
 	// is for equality.
 	Time  string
 	Equal bool
+	// ByTime means that the comparison takes strings in ISO 8601 as times.
+	ByTime bool
 	// Compared are the kinds of the values that the field is compared with; 0 = none.
 	Compared Kinds
 	// Adapts means that the comparison takes a converted time as a time, and a document as its text; see Changes.
@@ -70,7 +74,7 @@ func ambiguousNames(text string) (found []Ambiguity) {
 			}
 			found = append(found, Ambiguity{
 				Field: codecs.NewPath(append(steps, codecs.Step{Member: name})...),
-				Text:  string(source[tokens[first].from:tokens[end].to]), Meaning: meaning,
+				Text:  string(source[tokens[first].from:tokens[end].to]), Meaning: meaning, Arithmetic: true,
 			})
 			i = end
 		case t.kind == tokenText:
@@ -114,7 +118,7 @@ func (e *Expr) uses() (found []Ambiguity) {
 			case a.op != opField || other.op != opLiteral:
 			case functions.IsTimeText(other.value):
 				found = append(found, Ambiguity{Field: a.path, Text: e.String(), Time: other.value.Str,
-					Equal: e.op == opEq || e.op == opNe, Adapts: e.changes != nil})
+					Equal: e.op == opEq || e.op == opNe, ByTime: e.byTime, Adapts: e.changes != nil})
 			default:
 				found = append(found, Ambiguity{Field: a.path, Text: e.String(), Compared: functions.KindOf(other.value.Kind),
 					Adapts: e.changes != nil})

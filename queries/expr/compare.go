@@ -82,7 +82,7 @@ func mirrored(op opcode) opcode {
 func compileComparison(e *Expr) testFunc {
 	a, b := e.args[0], e.args[1]
 	switch {
-	case e.changes != nil:
+	case e.changes != nil, e.byTime:
 	case a.op == opField && b.op == opLiteral:
 		return compareColumn(e, e.op, a.col, b.value)
 	case a.op == opLiteral && b.op == opField:
@@ -104,6 +104,8 @@ func compileComparison(e *Expr) testFunc {
 		}
 		if e.changes != nil {
 			v, w = e.changes.comparable(v, w)
+		} else if e.byTime && v.Kind == codecs.String && w.Kind == codecs.String {
+			v, w = comparedAsTimes(v, w, e.textZone)
 		}
 		c, err := e.compare(op, set, v, w)
 		if err == nil {

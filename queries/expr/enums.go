@@ -10,31 +10,31 @@ import (
 	"leat/internal/suggest"
 )
 
-// unknownSymbols returns a warning for each literal that e compares with an enum, and that no value of the enum equals.
-// That is no error, because a later version of the schema may add the symbol.
-func (e *Expr) unknownSymbols() (warnings []string) {
+// unknownSymbols describes each literal that e compares with an enum, and that no value of the enum equals.
+func (e *Expr) unknownSymbols() (mistakes []string) {
 	if e.sql != nil || e.op != opEq && e.op != opNe && e.op != opIn {
 		return nil
 	}
-	var enum *codecs.Enum
+	var field *Expr
 	literals := slices.Clip(e.list)
 	for _, a := range e.args {
 		switch a.op {
 		case opLiteral:
 			literals = append(literals, a.value)
 		case opField, opPart:
-			enum = a.Type().Enum
+			field = a
 		}
 	}
-	for i := 0; enum != nil && i < len(literals); i++ {
-		if text := symbolWarning(enum, literals[i]); text != "" {
-			warnings = append(warnings, text)
+	for i := 0; field != nil && field.Type().Enum != nil && i < len(literals); i++ {
+		if text := symbolMistake(field, literals[i]); text != "" {
+			mistakes = append(mistakes, text)
 		}
 	}
-	return warnings
+	return mistakes
 }
 
-func symbolWarning(enum *codecs.Enum, v codecs.Value) string {
+func symbolMistake(field *Expr, v codecs.Value) string {
+	enum := field.Type().Enum
 	if i := slices.Index(enum.Numbers, int32(v.Int())); v.Kind == codecs.Int && i >= 0 {
 		return fmt.Sprintf("an enum is compared by name; did you mean %q?", enum.Symbols[i])
 	}
@@ -52,7 +52,8 @@ func symbolWarning(enum *codecs.Enum, v codecs.Value) string {
 	if i := slices.IndexFunc(enum.Symbols, isAlike); i >= 0 {
 		hint = fmt.Sprintf("; did you mean %q?", enum.Symbols[i])
 	}
-	return fmt.Sprintf("the enum has no symbol %q%s", v.Str, hint)
+	return fmt.Sprintf("the enum has no symbol %q (for one of another version of the schema, compare string(%s))%s",
+		v.Str, field, hint)
 }
 
 func withoutPunctuation(s string) string {

@@ -38,6 +38,7 @@ type Expr struct {
 	// prepared is the function that opCall applies to the argument that is not a literal; nil for most functions.
 	prepared functions.Prepared
 	warnings []string         // opCall: about its literals
+	mistakes []string         // see Mistakes
 	re       *pattern.Pattern // opMatches
 	body     *Expr            // opEach: over a batch of elements
 	more     int              // opEach: how many of args after the array are arguments of the call
@@ -56,6 +57,8 @@ type Expr struct {
 	zone      *time.Location                  // nil unless it is declared, and from a table or a Parquet file
 	convert   func(codecs.Value) codecs.Value // opConvert; opIn, opWithin: for the elements, nil = none
 	apply     applyFunc                       // arithmetic with times; nil for that of numbers and texts
+	byTime    bool                            // a comparison: see texttimes.go
+	textZone  *time.Location                  // opField, byTime: of times in text that name none; nil = UTC
 	ofPattern bool                            // opEach: see Settings.OfPattern
 }
 
@@ -98,7 +101,7 @@ const (
 	opHasPart
 	opTry     // the second argument if the first fails
 	opAs      // a converted value as an operation needs it, see changes.go
-	opConvert // a time as its type, its key or its rank, see times.go; or restored bytes, see bytes.go
+	opConvert // a value as its type, its key or its rank, see times.go; or restored bytes, see bytes.go
 	opBound   // a comparison of now() with the sum of the arguments, see now.go
 	opTyped   // an operation of SQL with its own closure, see typed.go
 )
@@ -151,7 +154,7 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 // declare sets the type of a field.
 func (e *Expr) declare(t Type) {
 	c := t.Changes
-	e.of, e.declared = t.Of, c == nil || c.OfTables
+	e.of, e.declared, e.textZone = t.Of, c == nil || c.OfTables, t.Zone
 	switch one := cmp.Or(t.Of.Items, t.Of); {
 	case !e.declared:
 	case c != nil:
@@ -174,6 +177,10 @@ func newOperation(e *Expr) (*Expr, error) {
 	}
 	e.kinds = kinds
 	e.adaptToChanges()
+	e.bindCollation()
+	if replaced := e.bindTextTimes(); replaced != nil {
+		return replaced, nil
+	}
 	for _, a := range e.args {
 		if a.op != opLiteral {
 			return e, nil

@@ -35,9 +35,9 @@ func withPathHint(err error, s Scope, path codecs.Path) error {
 	return err
 }
 
-// unknownFields returns a warning for each field that e reads in an element or a computed object, and that the schema
+// unknownFields describes each field that e reads in an element or a computed object, and that the schema
 // does not have.
-func (e *Expr) unknownFields() (warnings []string) {
+func (e *Expr) unknownFields() (mistakes []string) {
 	if e.op != opEach && e.op != opPart || e.sql != nil || e.args[0].changes != nil {
 		return nil
 	}
@@ -49,9 +49,9 @@ func (e *Expr) unknownFields() (warnings []string) {
 		_, err := t.At(e.elements[i])
 		if no, ok := errors.AsType[*codecs.NoFieldError](err); ok && no.Reason == "" {
 			name := no.Path.Steps()[no.Step].Member
-			warnings = append(warnings, fmt.Sprintf("there is no field %q, so it is always null%s", name,
+			mistakes = append(mistakes, fmt.Sprintf("there is no field %q, so it is always null%s", name,
 				suggest.DidYouMean(name, no.Nearest)))
 		}
 	}
-	return warnings
+	return mistakes
 }

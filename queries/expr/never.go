@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"leat/codecs"
 	"leat/queries/expr/functions"
 )
 
@@ -19,23 +18,25 @@ func (e *Expr) FutileComparisons() (texts []string) {
 	return texts
 }
 
-// Warnings describes what is valid in an expression but probably not meant, including its FutileComparisons.
-func (e *Expr) Warnings() []string {
+// Mistakes describes the parts of an expression that cannot be meant, including its FutileComparisons.
+func (e *Expr) Mistakes() []string {
 	texts := e.FutileComparisons()
 	e.visit(func(part *Expr) {
-		for _, text := range slices.Concat(part.warnings, part.unknownFields(), part.unknownSymbols()) {
+		for _, text := range slices.Concat(part.mistakes, part.unknownFields(), part.unknownSymbols()) {
 			texts = append(texts, part.String()+": "+text)
 		}
 	})
 	return texts
 }
 
-// NeverHolds reports whether a condition consists of nothing but comparisons that are never true.
-func (e *Expr) NeverHolds() bool {
-	if e.op == opAnd || e.op == opOr {
-		return !slices.ContainsFunc(e.args, func(a *Expr) bool { return !a.NeverHolds() })
-	}
-	return e.op != opNe && e.futility() != ""
+// Warnings describes the parts of an expression that may be meant differently.
+func (e *Expr) Warnings() (texts []string) {
+	e.visit(func(part *Expr) {
+		for _, text := range part.warnings {
+			texts = append(texts, part.String()+": "+text)
+		}
+	})
+	return texts
 }
 
 // visit calls f for all parts of an expression, the inner ones first. e may be nil.
@@ -107,34 +108,4 @@ func (e *Expr) Equalities() (pairs [][2]*Expr) {
 		}
 	})
 	return pairs
-}
-
-// TextEquality is a test of whether a value is a certain text.
-type TextEquality struct {
-	Operand *Expr
-	Text    string
-}
-
-// TextEqualities returns the texts that ==, != and in compare values with. e may be nil.
-func (e *Expr) TextEqualities() (found []TextEquality) {
-	add := func(operand *Expr, values ...codecs.Value) {
-		for _, v := range values {
-			if v.Kind == codecs.String {
-				found = append(found, TextEquality{operand, v.Str})
-			}
-		}
-	}
-	e.visit(func(part *Expr) {
-		switch part.op {
-		case opIn:
-			add(part.args[0], part.list...)
-		case opEq, opNe:
-			for i, a := range part.args {
-				if a.op == opLiteral {
-					add(part.args[1-i], a.value)
-				}
-			}
-		}
-	})
-	return found
 }

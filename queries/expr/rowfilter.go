@@ -10,11 +10,11 @@ import (
 
 // AdaptToRows prepares a condition that was parsed without types for rows of a type, which may be nil. A text that is
 // compared with a member that has a time in milliseconds, such as window_start, is read as a time, in zone if it names
-// none. It returns Warnings, and those about comparisons that cannot hold for this type. Unlike parsing with the type,
-// this refuses nothing, and the condition still works for rows of another type. It changes e, so it must be called
-// before e is shared.
+// none. It returns Mistakes, Warnings, and the comparisons that cannot hold for this type. Unlike parsing with the
+// type, this refuses nothing, and the condition still works for rows of another type. It changes e, so it must be
+// called before e is shared.
 func (e *Expr) AdaptToRows(row *codecs.Type, zone *time.Location) (warnings []string) {
-	warnings = e.Warnings()
+	warnings = append(e.Mistakes(), e.Warnings()...)
 	e.visit(func(part *Expr) {
 		if row == nil || (part.op < opEq || part.op > opGe) && part.op != opIn {
 			return

@@ -63,7 +63,7 @@ func newColumnTest(c *Expr) *columnTest {
 		op, field, constant = mirrored(op), constant, field
 	}
 	field, only := field.unconverted()
-	if field.op != opField || constant.op != opLiteral {
+	if field.op != opField || constant.op != opLiteral || c.byTime {
 		return nil
 	}
 	t := &columnTest{col: field.col, set: outcomesOf(op), equal: op == opEq, only: only}

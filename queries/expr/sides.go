@@ -54,6 +54,9 @@ func (e *Expr) Sides(sideOf func(column int) int) *Sides {
 // compare sets the comparison to right op left.
 func (s *Sides) compare(whole *Expr, op opcode, left, right *Expr) {
 	set := outcomesOf(op)
+	if whole.byTime {
+		left, right = left.converted(ranker(whole.textZone), left.kinds), right.converted(ranker(whole.textZone), right.kinds)
+	}
 	s.Operands = [2]dataflow.Expr{left.Value(), right.Value()}
 	s.Less, s.Equal, s.Greater = set.has(-1) == yes, set.has(0) == yes, set.has(1) == yes
 	// The kinds of the fields of an envelope may change with its schema, and whole.changes with them.

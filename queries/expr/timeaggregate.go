@@ -38,6 +38,11 @@ func (a *Aggregate) Spec() aggregates.Spec {
 	switch x := arg.asOperand(); {
 	case a.Arg.isFine():
 		arg, s.Result = a.fineArgument()
+	case fn.Groups && fn.Sorts && a.Arg.IsCaseless():
+		arg, s.Result = arg.converted(markCaseless, arg.kinds), restoreCaseless
+		s.Notations = a.Arg.converted(sortableCaseless, arg.kinds).Value()
+	case choosesByOrder(a.Fn) && arg.IsCaseless():
+		arg, s.Result = arg.converted(sortableCaseless, arg.kinds), restoreCaseless
 	case a.takesIntervals() && a.Fn == "sum":
 		arg, s.Result = arg.converted(temporal.Summand, KindDecimal), temporal.Sum
 	case a.takesIntervals() && a.Fn == "avg":
@@ -52,6 +57,9 @@ func (a *Aggregate) Spec() aggregates.Spec {
 		s.Result = func(v codecs.Value) (codecs.Value, error) { return temporal.Restore(v), nil }
 	}
 	s.Arg = arg.argument()
+	if a.ByTime {
+		OrderByTime(&s)
+	}
 	return s
 }
 

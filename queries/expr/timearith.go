@@ -49,7 +49,7 @@ func (e *Expr) bindArithmetic() *Expr {
 	a, b := e.args[0].asSummand(), e.args[len(e.args)-1].asSummand()
 	zone := cmp.Or(a.table, b.table)
 	if e.op == opAdd || e.op == opSub {
-		e.warnOfDays(a, b)
+		e.refuseDays(a, b)
 		a, b = a.beside(b, e.op), b.beside(a, e.op)
 	}
 	if zone == nil || !a.text && !b.text {
@@ -152,9 +152,9 @@ func (e *Expr) bindSum(a, b operand, t temporal.Type) *Expr {
 		t.Logical, apply = codecs.NoLogical, shiftingAny(t, e.op)
 	default:
 		if e.op == opAdd && a.ofTable() && b.ofTable() {
-			e.warnings = append(e.warnings, "these times have no sum, so their texts are joined")
+			e.mistakes = append(e.mistakes, "these times have no sum; to join their texts, use string()")
 		} else if e.op == opAdd && a.ofTable() && b.isTextLiteral() && likeInterval.MatchString(b.value.Str) {
-			e.warnings = append(e.warnings, b.String()+" is not "+anInterval+", so the texts are joined")
+			e.mistakes = append(e.mistakes, b.String()+" is not "+anInterval+"; to join the texts, use string()")
 		}
 		return nil
 	}
@@ -357,14 +357,14 @@ func (e *Expr) warnOfZone(t temporal.Type, operands ...operand) {
 	}
 }
 
-// warnOfDays warns if a number is added to a date or subtracted from it, as a number of days is in SQL.
-func (e *Expr) warnOfDays(a, b operand) {
+// refuseDays notes a mistake if a number is added to a date or subtracted from it, as a number of days is in SQL.
+func (e *Expr) refuseDays(a, b operand) {
 	if b.logical == codecs.LogicalDate && e.op != opSub {
 		a, b = b, a
 	}
 	if a.logical == codecs.LogicalDate && a.kinds&KindNumber != 0 && b.mayCountDays() {
-		e.warnings = append(e.warnings, fmt.Sprintf("beside a date, %s counts as milliseconds; for days, write %s", b.Expr,
-			inDays(b.Expr)))
+		e.mistakes = append(e.mistakes, fmt.Sprintf("beside a date, %s counts as milliseconds; for days, write %s, and "+
+			"for milliseconds, use epoch_ms(%s)", b.Expr, inDays(b.Expr), a.Expr))
 	}
 }
 
@@ -426,7 +426,7 @@ func (e *Expr) bindSummands() (err error) {
 			e.args[at], err = newOperation(shifted)
 			e.args[i] = nil
 		case i != at:
-			e.warnOfDays(operands[at], x)
+			e.refuseDays(operands[at], x)
 		}
 	}
 	if err != nil {

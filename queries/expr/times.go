@@ -2,7 +2,9 @@ package expr
 
 import (
 	"cmp"
+	"fmt"
 	"math/bits"
+	"regexp"
 	"slices"
 	"time"
 
@@ -252,16 +254,22 @@ func (e *Expr) bindComparison() {
 	}
 	for i, x := range operands {
 		switch other := operands[1-i]; {
-		case x.ofTable() && other.isTextLiteral() && other.value.Str != "":
+		case x.ofTable() && other.isTextLiteral() && x.hasDate() && yearOrMonth.MatchString(other.value.Str):
 			e.warnings = append(e.warnings, other.String()+" is not "+x.example()+", so the texts are compared")
+		case x.ofTable() && other.isTextLiteral() && other.value.Str != "":
+			e.mistakes = append(e.mistakes,
+				fmt.Sprintf("%s is not %s; to compare texts, write string(%s)", other.Expr, x.example(), x.Expr))
 		case x.subtractsTimes() && other.isIntervalLiteral():
 			e.args[1-i] = other.counted(intervals.Milliseconds)
 		case x.subtractsDates() && other.op == opLiteral && other.mayCountDays():
-			e.warnings = append(e.warnings, "the difference of two dates is in milliseconds, not days: compare it with "+
-				inDays(other.Expr))
+			e.mistakes = append(e.mistakes, fmt.Sprintf(`the difference of two dates is in milliseconds, not days: `+
+				`compare it with %s, or with "%s ms"`, inDays(other.Expr), other.Expr))
 		}
 	}
 }
+
+// yearOrMonth matches the beginning of a date, which sorts before all of its days.
+var yearOrMonth = regexp.MustCompile(`^\d{4}(-\d\d)?$`)
 
 // example shows in a message how a literal with the type of x is written.
 func (x operand) example() string {
@@ -333,7 +341,7 @@ func (e *Expr) bindExtreme() *Expr {
 	return e.converted(temporal.Restore, KindText).typed(t)
 }
 
-// Key returns the expression by which rows are grouped in place of e, so that equal times have the same key. It is e
+// Key returns the expression by which rows are grouped in place of e, so that equal values have the same key. It is e
 // itself if its equal values are identical anyway. e may be nil.
 func (e *Expr) Key() *Expr {
 	if e == nil {
@@ -344,6 +352,8 @@ func (e *Expr) Key() *Expr {
 		return e.converted(x.time().Key, KindText).typed(x.time())
 	case x.isFine():
 		return e.withFraction()
+	case e.IsCaseless():
+		return e.converted(CaselessKey, e.kinds)
 	case x.hasSeveralUnits():
 		digits, finest := bits.Len16(x.fractions)-1, *e.Type()
 		key := e.converted(func(v codecs.Value) codecs.Value { return temporal.WithDigits(v, digits) }, e.kinds)
@@ -355,9 +365,10 @@ func (e *Expr) Key() *Expr {
 }
 
 // TableKey is like Key for the key of a table. The changes of a row are matched by its value as it is written, so the
-// digits that only a codecs.Detail has do not count.
+// digits that only a codecs.Detail has do not count. The case of a citext does: a change of it is a deletion and an
+// insertion, which may come in either order.
 func (e *Expr) TableKey() *Expr {
-	if e != nil && e.isFine() {
+	if e != nil && (e.isFine() || e.IsCaseless()) {
 		return e
 	}
 	return e.Key()
@@ -371,7 +382,7 @@ func (e *Expr) Rank() *Expr {
 	switch x := e.asOperand(); {
 	case x.ofTable() && x.logical != codecs.LogicalTime:
 		return e.converted(x.time().Rank, KindText)
-	case x.hasSeveralUnits(), x.isFine():
+	case x.hasSeveralUnits(), x.isFine(), e.IsCaseless():
 		return e.Key()
 	}
 	return e

@@ -63,6 +63,11 @@ func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings,
 			return nil, nil, b.Problems()
 		}
 	}
+	if !n.Existing && !n.isEdit {
+		if problems := n.Mistakes(ctx, p); problems != nil {
+			return nil, nil, problems
+		}
+	}
 	p.stored = n.StatefulNodes
 	p.keepIntegerSums()
 	return p, n.warnings(ctx, p, b), nil
@@ -90,6 +95,11 @@ func (p *Plan) describe(b bound) {
 	for _, stage := range q.All {
 		p.stages[len(p.stages)-len(tree)+slices.Index(tree, stage.Rows)].spec = stage // ShareScans has put its stages first
 		p.Notices = append(p.Notices, stage.Notices...)
+		for _, m := range stage.Mistakes {
+			if !m.Stops && b.Existing {
+				p.Notices = append(p.Notices, m.Text)
+			}
+		}
 	}
 	p.Notices = slices.Concat(p.Notices, b.sinks.Notices, p.followCuts(), p.arrivalNotices(), p.lostColumnNotices())
 	for i := range p.Sources {
@@ -115,6 +125,10 @@ func (n Names) parse(draft spec.Draft, bind lower.Binder) (*Query, spec.Problems
 		env.IsMirror = func(name string) bool {
 			topic, _ := n.Topics.Topic(name)
 			return topic.Mirrored
+		}
+		env.IsCompacted = func(name string) bool {
+			first, err := n.Topics.Partition(name, 0)
+			return err == nil && first.Compacted
 		}
 	}
 	return lower.Parse(draft, env, bind)

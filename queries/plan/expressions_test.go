@@ -78,22 +78,19 @@ func TestEmptyExpressions(t *testing.T) {
 	}
 }
 
-// TestAlwaysFalseComparisons: a comparison that is never true is a warning. It is an error if the whole filter is never
-// true.
+// TestAlwaysFalseComparisons: a comparison that is never true is refused, wherever it stands.
 func TestAlwaysFalseComparisons(t *testing.T) {
 	t.Parallel()
 	const never = `string(a) == 1`
 	conditions := []string{"/filter", "/source/filter", "/join/right/filter", "/aggregate/0/filter"}
 	values := []string{"/select/x", "/group_by/0/x", "/aggregate/0/field", "/lag/values/p", "/lookup/key", "/join/on/0/1"}
-	for text, refused := range map[string]bool{
-		never: true, never + ` or len(a) in ["x", "y"]`: true, `words(a) < words(b)`: true,
-		never + " or a == 2": false, never + " and a == 2": false, "not (" + never + ")": false, `string(a) != 1`: false,
-		"(" + never + " ? 1 : a) > 1": false,
+	for _, text := range []string{
+		never, `len(a) in ["x", "y"]`, `words(a) < words(b)`, never + " or a == 2", "not (" + never + ")", `string(a) != 1`,
+		"(" + never + " ? 1 : a) > 1",
 	} {
 		for _, place := range slices.Concat(conditions, values) {
 			warnings, problems := compileAt(t, place, text)
-			said := strings.Join(warnings, "\n") + problems.String()
-			if (problems != nil) != (refused && slices.Contains(conditions, place)) || !strings.Contains(said, "compares") {
+			if !strings.Contains(problems.String(), "compares") {
 				t.Errorf("%s at %s: %q, %s", text, place, warnings, problems)
 			}
 		}

@@ -61,7 +61,7 @@ func TestBindFormats(t *testing.T) {
 	}
 }
 
-// TestKeysThatNeverMatch: if the schemas show that the keys of a join can never be equal, the query gets a warning.
+// TestKeysThatNeverMatch: if the schemas show that the keys of a join can never be equal, the query is refused.
 func TestKeysThatNeverMatch(t *testing.T) {
 	t.Parallel()
 	side := func(topic, kind string) string {
@@ -71,7 +71,7 @@ func TestKeysThatNeverMatch(t *testing.T) {
 		}
 		return `{"topic":"` + topic + `"` + schema + `,"until":"end"}`
 	}
-	for _, c := range []struct{ left, right, warning string }{
+	for _, c := range []struct{ left, right, problem string }{
 		{`"string"`, `"int"`, "left.k is string and right.k is number: they are never equal, so no row matches another" +
 			`; to compare them as texts, write string(k) on the right in "on"`},
 		{`["null","boolean"]`, `["null","string"]`, "left.k is bool and right.k is string: they are never equal, so no row matches another" +
@@ -79,13 +79,14 @@ func TestKeysThatNeverMatch(t *testing.T) {
 		{`"double"`, `"bytes"`, "left.k is number and right.k is bytes: they are never equal, so no row matches another"},
 		{`"int"`, `"double"`, ""}, {`["string","int"]`, `"long"`, ""}, {`["null","string"]`, `"string"`, ""}, {`"int"`, ``, ""}, {``, ``, ""},
 	} {
-		plan, warnings, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds(), Formats: formats.New(formatstest.New())}.Compile(t.Context(), []byte(
+		_, warnings, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds(), Formats: formats.New(formatstest.New())}.Compile(t.Context(), []byte(
 			`{"name":"q","join":{"on":[["k","k"]],"window":{"within":"1ms"},"left":`+side("flights", c.left)+`,"right":`+side("weather", c.right)+`}}`))
-		if plan == nil {
-			t.Fatal(problems)
+		got := ""
+		if problems != nil {
+			got = problems[0].Message
 		}
-		if got := strings.Join(warnings, "\n"); got != c.warning {
-			t.Errorf("%s and %s: %q, want %q", c.left, c.right, got, c.warning)
+		if got != c.problem || len(warnings) > 0 {
+			t.Errorf("%s and %s: %q, %q; want %q", c.left, c.right, got, warnings, c.problem)
 		}
 	}
 }

@@ -27,8 +27,10 @@ type Formats interface {
 type Names struct {
 	Topics  bus.TopicReader
 	Formats Formats // nil: all records are JSON, without frames
-	// Records reads sample records, which are checked against the query to produce warnings. nil skips these checks.
+	// Records reads sample records, which are checked against the query for mistakes. nil skips these checks.
 	Records output.Reader
+	// HasRead reports whether the stored query with a name reads a topic. It may be nil.
+	HasRead func(query, topic string) bool
 	// PresentTypes makes Plan.Row use the row types that the envelopes of the newest Records have. It also turns off the
 	// warnings about records.
 	PresentTypes bool
@@ -85,10 +87,10 @@ type Names struct {
 	Limited bool
 	// Semantics is zero for a new query.
 	Semantics
-	// Existing is set for a stored query. It accepts what older releases accepted and new queries may not have, such as a
-	// filter that is never true.
+	// Existing is set for a stored query. It accepts what new queries may not have, such as a spec.Mistake.
 	Existing bool
 
+	isEdit         bool     // its mistakes have been checked with the newest schemas
 	describesTable bool     // the query is compiled only to find the columns of a table
 	unpacksAny     bool     // see bindProtobuf
 	fit            *sinkFit // nil unless PlainProtobuf is being chosen

@@ -55,6 +55,7 @@ func (p *Plan) Places() Places { return p.last().names.Places }
 // CompileEdit is like Compile, for a spec that continues with the state of old after an edit at nowMs. It chooses the
 // places of the stored values. Compare says whether the state fits the plan.
 func (n Names) CompileEdit(ctx context.Context, text []byte, old *Plan, nowMs int64) (*Plan, spec.Problems) {
+	n.isEdit = true
 	next, _, problems := n.Compile(ctx, text)
 	if next == nil {
 		return nil, problems

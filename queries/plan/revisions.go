@@ -2,8 +2,11 @@ package plan
 
 import (
 	"slices"
+	"strings"
 
 	"leat/codecs"
+	"leat/queries/expr"
+	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
@@ -18,6 +21,9 @@ var revisions = [...][]func(*Query) bool{
 		masksUnnestedArrays,
 		inheritsZone,
 		hasKeysWithMicroseconds,
+		emitsChangesByDefault,
+		storesOrderOfTimeTexts,
+		comparesCollatedTexts,
 	},
 }
 
@@ -66,4 +72,57 @@ func hasKeysWithMicroseconds(q *Query) bool {
 	}
 	return slices.ContainsFunc(tables.Found(), hasFineKey) ||
 		q.Statement.GroupedValues(fineType, func(*codecs.Type) bool { return true }) != nil
+}
+
+// emitsChangesByDefault reports whether q has running groups that it has never emitted.
+func emitsChangesByDefault(q *Query) bool {
+	return q.NeedsMeanings && q.HasEndlessGroups() && q.At.Member("emit") == nil
+}
+
+// storesOrderOfTimeTexts reports whether the state of q depends on the order of strings that may be times: those of a
+// table, whose rows are withdrawn as they were ranked, or the event times of a stream that no window closes.
+func storesOrderOfTimeTexts(q *Query) bool {
+	isEventTime := func(e *expr.Expr) bool {
+		return slices.ContainsFunc(q.Topics(), func(s *spec.Source) bool {
+			return s.EventTime != nil && s.EventTime.Text == e.String()
+		})
+	}
+	isPlainTable := func(s *spec.Source) bool { return s.Described == nil && s.Envelope == "" && s.SQLName == "" }
+	var affects func(n *relation.Node) bool
+	affects = func(n *relation.Node) (is bool) {
+		retracts := len(n.Inputs) > 0 && n.Inputs[0].IsTable()
+		switch op := n.Op.(type) {
+		case relation.Filter:
+			is = retracts && op.Condition.Tree.ComparesTimeTexts()
+		case relation.Join:
+			is = retracts && op.Condition.Tree.ComparesTimeTexts()
+		case relation.TopN:
+			is = !op.PerWindow && slices.ContainsFunc(op.By, func(o relation.Ordering) bool { return o.ByTime })
+		case relation.Over:
+			is = retracts && slices.ContainsFunc(op.Order, func(k relation.SortKey) bool { return k.ByTime })
+		case relation.Aggregate:
+			is = slices.ContainsFunc(op.Calls, func(c relation.Call) bool {
+				f := &c.Function
+				return f.ByTime && (retracts || op.Window.Running && isEventTime(f.Ordered())) ||
+					retracts && f.Filter.ComparesTimeTexts()
+			})
+		}
+		inStage := func(in *relation.Node) bool { return !isOp[relation.Stage](in) && affects(in) }
+		return is || slices.ContainsFunc(n.Inputs, inStage)
+	}
+	return slices.ContainsFunc(q.Topics(), isPlainTable) && slices.ContainsFunc(q.Tree(), affects)
+}
+
+// comparesCollatedTexts reports whether a spec names a column of a source's table that is a char(n), or may be a
+// citext. SQL has no name for the latter.
+func comparesCollatedTexts(q *Query) bool {
+	isNamed := func(f codecs.TypeField) bool {
+		t, found := f.Type, false
+		q.At.Texts(func(text string) { found = found || strings.Contains(text, f.Name) })
+		mayBeCitext := t.Kinds.Has(codecs.String) && t.Logical == codecs.NoLogical && t.Declared == "" && t.Enum == nil
+		return found && (mayBeCitext || t.Width > 0)
+	}
+	return q.SQL == nil && slices.ContainsFunc(q.SourceTables, func(t spec.SourceTable) bool {
+		return slices.ContainsFunc(t.Row.Fields, isNamed)
+	})
 }

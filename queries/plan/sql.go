@@ -22,6 +22,10 @@ func (n Names) CompileSQL(ctx context.Context, tables *sqltable.Catalog, bound *
 		return &lower.Statement{Query: bound, Tables: tables}
 	})
 	p, _, problems := n.compileParsed(ctx, q, problems)
+	if len(problems) == 0 && n.History != nil {
+		newest := func(topic string) [][]byte { return n.History.Newest(ctx, topic) }
+		problems = p.query.ProblemsOf(n.linter(p).Mistakes(ctx, newest))
+	}
 	if len(problems) == 0 {
 		p.Notices = append(p.Notices, n.guidNotices(ctx, p)...)
 		return p, nil

@@ -87,7 +87,7 @@ func expressionsOf(n *relation.Node) (keys, others []relation.Expr, outputs []re
 		others = append(others, op.Key)
 	case relation.Scan, relation.Latest:
 		for _, c := range n.Key {
-			keys = append(keys, with(c.Value, c.Value.Tree.Key()))
+			keys = append(keys, with(c.Value, c.Value.Tree.TableKey()))
 		}
 	case relation.Join:
 		others = append(others, op.Condition)

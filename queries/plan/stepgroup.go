@@ -46,7 +46,7 @@ func (s *stage) layOutGroups(op relation.Aggregate, n *relation.Node) {
 	for _, k := range op.Keys {
 		key := groupKey{Name: k.Name}
 		key.Column, key.value = s.columns.key(k, &g.computed)
-		if k.Expr.Tree.HasNotations() {
+		if k.Expr.Tree.HasNotations() || k.Expr.Tree.IsCaseless() {
 			key.written = s.columns.expr(k.Expr)
 		}
 		if !k.Plain {
@@ -338,9 +338,9 @@ func (b *builder) aggregatesDuringBacklog() bool {
 	return b.stage.rows.OverTables() && !b.plan.HasStages() && !b.plan.Timed() && !b.plan.once
 }
 
-// Intervals that are equal but spelled differently form one group, and its row shows one of the spellings. Over tables,
-// that is the smallest text among the current rows, so it can change. Over streams, a row keeps the spelling with which
-// it was first emitted.
+// Intervals and values of citext that are equal but spelled differently form one group, and its row shows one of the
+// spellings. Over tables, that is the smallest text among the current rows, so it can change. Over streams, a row keeps
+// the spelling with which it was first emitted.
 
 // writtenKeys returns the aggregates that choose the spelling of such keys.
 func (g *groupStep) writtenKeys(l layout) (specs []aggregates.Spec) {
@@ -364,6 +364,10 @@ func (g *groupStep) buildKeySpellings(b *builder) {
 		c.Keys = append(c.Keys, i)
 		if k.written != nil {
 			c.Varying = append(c.Varying, i)
+		}
+		if k.written.IsCaseless() {
+			interval := c.Compared
+			c.Compared = func(v codecs.Value) codecs.Value { return expr.CaselessKey(interval(v)) }
 		}
 	}
 	if c.Varying == nil {

@@ -50,7 +50,7 @@ func (s *stage) layOutOver(op relation.Over, n *relation.Node) {
 		o.partition = append(o.partition, s.columns.expr(e).Key())
 	}
 	for _, k := range op.Order {
-		o.order = append(o.order, sortKey{k, s.columns.expr(k.Expr).Rank()})
+		o.order = append(o.order, sortKey{k, rank(s.columns.expr(k.Expr), k.ByTime)})
 	}
 	regular := *o
 	for _, c := range op.Calls {

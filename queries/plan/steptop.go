@@ -44,11 +44,19 @@ func (s *stage) beginRanking(op relation.TopN) {
 // layOutOrder resolves the sort and partition expressions against the rows before "select".
 func (r *topStep) layOutOrder() {
 	for _, c := range r.By {
-		r.by = append(r.by, r.value(c.Path, r.At).Rank())
+		r.by = append(r.by, rank(r.value(c.Path, r.At), c.ByTime))
 	}
 	for _, c := range r.Per {
 		r.per = append(r.per, r.value(c.Path, r.At).Key())
 	}
+}
+
+// rank returns the expression by which rows are sorted in place of e.
+func rank(e *expr.Expr, byTime bool) *expr.Expr {
+	if e = e.Rank(); byTime {
+		return e.TimeRank()
+	}
+	return e
 }
 
 // rankedWindow returns the window within which the stage ranks ungrouped rows, or nil if it does not do that.

@@ -52,7 +52,8 @@ func (p *Plan) MarkerWarning() string {
 // linter returns the description of a plan that package lint checks.
 func (n Names) linter(p *Plan) *lint.Linter {
 	l := &lint.Linter{
-		Topics: n.Topics, Records: n.Records, Writers: n.Writers, Limited: n.Limited,
+		Topics: n.Topics, Records: n.Records, Writers: n.Writers, Limited: n.Limited, HasRead: n.HasRead,
+		Aggregates: p.HasNode(isOp[relation.Aggregate]), Joins: p.HasNode(isOp[relation.Join]),
 		Query: p.query, Row: p.Row, Sinks: p.Sinks, CouldPairOnArrival: p.HasOnlyInnerJoins() && !p.PairsOnArrival,
 	}
 	for _, s := range p.stages {
@@ -78,6 +79,11 @@ func (n Names) linter(p *Plan) *lint.Linter {
 		l.Stages = append(l.Stages, described)
 	}
 	return l
+}
+
+func isOp[T relation.Op](n *relation.Node) bool {
+	_, is := n.Op.(T)
+	return is
 }
 
 // lintSource describes one source of a stage. The caller fills in lint.Source.From.
@@ -116,8 +122,8 @@ func (s *stage) awaitedEvent() string {
 	return "window closes"
 }
 
-// NoticeMistakes warns where a new query does not seem to match the records of its topics.
-func (n Names) NoticeMistakes(ctx context.Context, p *Plan) spec.Warnings {
+// NoticeRecords warns where a new query does not seem to match the records of its topics. n needs Topics and Records.
+func (n Names) NoticeRecords(ctx context.Context, p *Plan) spec.Warnings {
 	return n.linter(p).CheckNewQuery(ctx)
 }
 
@@ -126,7 +132,7 @@ func (n Names) NoticeChanges(ctx context.Context, p *Plan) spec.Warnings {
 	return n.linter(p).CheckRunningQuery(ctx)
 }
 
-// NoticeNames warns about names, values and times that the query expects and the given records lack.
+// NoticeNames warns about names and times that the query expects and the given records lack.
 func (p *Plan) NoticeNames(ctx context.Context, given func(topic string) []log.Record) spec.Warnings {
 	return Names{}.linter(p).CheckRecords(ctx, given)
 }

@@ -21,6 +21,8 @@ type Over struct {
 type SortKey struct {
 	Expr                   Expr
 	Descending, NullsFirst bool
+	// ByTime sorts the times in text by value, see expr.Expr.TimeRank.
+	ByTime bool
 }
 
 // OverCall is a column with the result of a window function.

@@ -24,6 +24,7 @@ type TopN struct {
 type Ordering struct {
 	Column
 	Descending, NullsFirst bool
+	ByTime                 bool // see SortKey
 }
 
 // Rank is the usual name of TopN.Rank.

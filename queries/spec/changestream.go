@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// Without "table", the topic of a source or of Debezium is a stream with a row for each insert and each update. A query
-// that counts, ranks or joins such rows probably means the present rows of the table.
+// Without "table", a compacted topic, or that of a source or of Debezium, is a stream with a row for each insert and
+// each update. A query that counts, ranks or joins such rows has to say whether it means them or the present rows.
 
 // changeStream returns the topic whose changes are the rows of a source, directly or through stages. It returns nil if
 // there is none, and if "table": false says that the changes are meant.
 func (s *Source) changeStream() *Source {
-	if s.Table != nil && !s.Rolling {
+	if (s.Table != nil || s.At.Member("table") != nil) && !s.Rolling {
 		return nil
 	}
-	if s.From == nil && s.At.Member("table") == nil && (s.Described != nil || s.Envelope == EnvelopeDebezium) {
+	if s.From == nil && s.At.Member("table") == nil && (s.hasOperations() || s.compacted) {
 		return s
 	}
 	for _, from := range s.From {
@@ -26,6 +26,9 @@ func (s *Source) changeStream() *Source {
 	return nil
 }
 
+// hasOperations reports whether the records of a topic say what kind of change they are.
+func (s *Source) hasOperations() bool { return s.Described != nil || s.Envelope == EnvelopeDebezium }
+
 // combinesRows reports whether the result of a stage is another one if a row comes twice.
 func (q *Query) combinesRows() bool {
 	for j := q.Join; j != nil; j = j.Next {
@@ -33,7 +36,7 @@ func (q *Query) combinesRows() bool {
 			return true
 		}
 	}
-	return q.Window != nil || q.Top != nil || q.HasPattern()
+	return q.Window != nil || q.Top != nil || q.Steps["over"] != nil
 }
 
 // tableAdvice returns how to read the topics of a stage as tables, "" if none of them is a stream of changes.
@@ -70,28 +73,29 @@ func (q *Query) orTable(message string) string {
 	return message
 }
 
-// ChangeStreamWarning returns a warning if a stage combines the changes of a table, and nothing in the spec shows that
-// changes are meant. Otherwise it returns "".
-func (q *Query) ChangeStreamWarning() string {
-	advice := q.tableAdvice()
-	if advice == "" || !q.combinesRows() || q.Steps["distinct"] != nil {
-		return ""
+// ChangeStreamMistake finds a stage that combines the changes of a table, although nothing in the spec shows that
+// changes are meant.
+func (q *Query) ChangeStreamMistake() (m Mistake, found bool) {
+	if !q.combinesRows() || q.Steps["distinct"] != nil || q.HasPattern() || q.tableAdvice() == "" {
+		return m, false
 	}
-	// An envelope says that the records are changes, so it is plausible to count these in windows.
-	meant := !q.Running() && !slices.ContainsFunc(q.Sources, func(s Source) bool {
-		changes := s.changeStream()
-		return changes != nil && changes.Described != nil
-	})
+	readsOperations := false
 	q.doc.root.Texts(func(text string) {
-		for _, call := range []string{"header(", "operation(", "before(", "change_time("} {
-			meant = meant || strings.Contains(text, call)
+		for _, call := range []string{`header("op")`, `header('op')`, "operation(", "before(", "change_time("} {
+			readsOperations = readsOperations || strings.Contains(text, call)
 		}
 	})
-	switch {
-	case meant:
-		return ""
-	case q.Sources[0].changeStream() == nil: // the right side of a join cannot have "table": false
-		return advice + `; if you want the changes, filter them by header("op")`
+	for i := range q.Sources {
+		s := q.Sources[i].changeStream()
+		if s == nil || q.Sources[i].Versioned {
+			continue
+		}
+		// An envelope says that the records are changes, so it is plausible to count these in windows.
+		if s.hasOperations() && (readsOperations || s.Described == nil && !q.Running()) {
+			continue
+		}
+		text := fmt.Sprintf(`%s; for the changes, write "table": false beside "topic": %q`, q.tableAdvice(), s.Topic)
+		return Mistake{At: s.At, Text: text, Stops: s.hasOperations()}, true
 	}
-	return advice + `; if you want the changes, write "table": false`
+	return m, false
 }

@@ -98,6 +98,7 @@ func (p *Reader) listedAggregate(n *Node) (a Aggregate, ok bool) {
 		p.Invalid(n, `field %q is missing: %s`, second.Name, fn.SecondMeaning())
 	case !second.IsExpr():
 		var fits bool
+		a.Constant = m.Value
 		if a.Param, a.Separator, fits = second.Constant(m.Value); !fits {
 			p.Invalid(m, "%s", fn.SecondMeaning())
 		}
@@ -110,6 +111,9 @@ func (p *Reader) listedAggregate(n *Node) (a Aggregate, ok bool) {
 // PathAggregate reads an aggregate of a one-shot query. Its arguments are paths or numbers.
 func (p *Reader) PathAggregate(n *Node) (a Aggregate, ok bool) {
 	a, ok = p.listedAggregate(n)
+	if text := (&expr.Aggregate{Fn: a.Fn, Param: a.Param, Constant: a.Constant}).Mistake(); ok && text != "" {
+		p.Invalid(n, "%s", text)
+	}
 	for _, x := range []*Field{a.Arg, a.By} {
 		if ok && x != nil && x.Expr != "" {
 			_, ok = p.Field(x.At) // Field reports the problem with the path

@@ -141,7 +141,10 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 		p.Invalid(n, `field "on" is missing in "join": list the fields that must be equal, like [["origin", "origin"]]`)
 	}
 	j.Filter = p.Filter(n.Member("filter"))
-	table := n.Member("right").Member("table")
+	table := tableMember(n.Member("right"))
+	if table != n.Member("right").Member("table") && n.Member("window") != nil {
+		p.spec.NeedsMeanings = true
+	}
 	switch m := n.Member("window"); {
 	case unknown, p.refuseRollingSide(right, table):
 		return
@@ -161,7 +164,7 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 		right.Versioned = j.Table
 	case m != nil:
 		p.joinWindow(m, j, right)
-	case n.Member("left").Member("table") == nil:
+	case tableMember(n.Member("left")) == nil:
 		p.Invalid(n, `field "window" is missing in "join": %s`, p.spec.orTable(`say how close in time matching rows `+
 			`must be: `+joinWindowForms+`; or give the right side a "table"; `+StaticAdvice))
 	}
@@ -169,6 +172,14 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 		p.Invalid(n.Member("dedupe_once"), `"dedupe_once" has no meaning with "type": %q, which keeps each left row at `+
 			`most once`, j.Type)
 	}
+}
+
+// tableMember returns the member "table" of a source, or nil if that is missing or false.
+func tableMember(source *Node) *Node {
+	if n := source.Member("table"); n != nil && (n.Kind != codecs.Bool || n.Value.Bool()) {
+		return n
+	}
+	return nil
 }
 
 func (p *parser) oneRow(s *Source) bool { return s.From != nil && p.env.Rows.OneRow(s) }

@@ -36,6 +36,9 @@ type Environment struct {
 	Limited bool
 	// IsMirror reports whether a Kafka source writes a topic. It may be nil.
 	IsMirror func(topic string) bool
+	// IsCompacted reports whether a topic keeps only the newest record of each key. It is nil for a stored query, whose
+	// topics may have been compacted since.
+	IsCompacted func(topic string) bool
 }
 
 // Describer tells the parser about the rows of the stages that it has parsed, where these decide which members a
@@ -175,6 +178,9 @@ func (p *parser) parseSteps() {
 	p.rankedRows()
 	p.shape()
 	s.noteSources()
+	if s.HasEndlessGroups() && !s.Changes && root.Member("emit") == nil && !p.env.Limited {
+		s.Changes, s.NeedsMeanings = true, true
+	}
 }
 
 // members reports unknown members of object n, with a similar known name, and members of later versions as unsupported.
@@ -285,10 +291,10 @@ func validName(name string, most int, marks string) bool {
 func (p *parser) shape() {
 	at := &p.at
 	bound := "state would grow without bound: " + p.spec.orTable(`add "window", for example {"tumbling":"1h"}, or "ttl"; `+
-		`to keep every group, add "emit": "changes" and either "max_disk_bytes": "1GiB", at which the query fails, or `+
+		`to keep every group, add either "max_disk_bytes": "1GiB", at which the query fails, or `+
 		`"max_state_bytes": "64MiB", above which it continues on disk`)
 	ranks := p.spec.Top != nil
-	bounded := at.window != nil || at.ttl != nil || p.limited() || p.spec.overTables() || p.spec.readsUnknown()
+	bounded := at.window != nil || p.spec.Running() || p.spec.readsUnknown()
 	switch null := at.root.written("window"); {
 	case !bounded && at.grouped() && null != nil:
 		p.Invalid(null, `"window" is null: %s`, bound)
@@ -330,15 +336,20 @@ func (p *parser) merges() bool {
 	return len(s) > 0 && s[0].From != nil && p.env.Rows.Merges(&s[0])
 }
 
-// running reads "ttl". A query that groups rows without a window has running groups, if it also says
-// how long or how much to keep.
+// running reads "ttl". A query that groups rows without a window has running groups, if it also says how long or how
+// much to keep. A single group needs neither.
 func (p *parser) running(n *Node) {
 	at := &p.at
 	at.ttl, at.ttlMs = n, p.positive(n, `"ttl" must be at least 1ms`)
-	if at.window == nil && at.grouped() && (n != nil || p.limited() || p.spec.overTables()) {
+	bounded := n != nil || p.limited() || p.spec.overTables()
+	if at.window == nil && at.grouped() && (bounded || at.groupBy == nil && at.root.written("window") == nil) {
 		p.spec.Window = &relation.Window{Running: true, TTLMs: at.ttlMs}
+		p.spec.NeedsMeanings = p.spec.NeedsMeanings || !bounded
 	}
 }
+
+// HasEndlessGroups reports whether a stage has running groups that neither "ttl" nor "until" ends.
+func (q *Query) HasEndlessGroups() bool { return q.Running() && q.Window.TTLMs == 0 && q.endless }
 
 // emit reads the field "emit", which may be nil, and reports whether it asks for changes.
 func (p *parser) emit(n *Node) bool {

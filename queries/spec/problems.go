@@ -70,6 +70,25 @@ func (p Problems) sort() {
 // Warnings describe behaviour of a valid query that its author may not expect.
 type Warnings []string
 
+// Mistake is a part of a well-formed spec that cannot be meant as it is written. Text names the spelling of each
+// possible meaning. A new or changed query with a mistake is refused. A stored one keeps its plan, so that an edit can
+// correct it without losing the state.
+type Mistake struct {
+	At   *Node
+	Text string
+	// Stops means that a stored query does not run either. It is not set if a later schema or record may fit the spec.
+	Stops bool
+}
+
+// ProblemsOf returns the problems with which some mistakes in q are refused.
+func (q *Query) ProblemsOf(mistakes []Mistake) Problems {
+	r := q.Reporter()
+	for _, m := range mistakes {
+		r.Invalid(cmp.Or(m.At, q.SQL, q.At), "%s", m.Text)
+	}
+	return r.Problems()
+}
+
 // And merges two lists of problems with the same text.
 func (p Problems) And(more Problems) Problems {
 	all := append(slices.Clone(p), more...)

@@ -54,6 +54,7 @@ func (p *parser) topic(n *Node, s *Source) {
 	} else {
 		s.Topic = text
 	}
+	s.compacted = p.env.IsCompacted != nil && p.env.IsCompacted(s.Topic)
 	p.topicMembers(n, s)
 }
 

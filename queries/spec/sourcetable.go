@@ -24,6 +24,8 @@ type SourceTable struct {
 	SchemaVersion uint64
 	// LabelChanges has the changes of the enums in the columns, oldest first. It is not stored either.
 	LabelChanges []LabelChange
+	// Caseless has the names of the columns of the type citext.
+	Caseless []string
 	// UserTypes has the enums and the citext among the columns, by their names. A query in SQL stores them elsewhere.
 	UserTypes map[string]*sqltype.UserType
 }
@@ -50,6 +52,19 @@ func (t *SourceTable) OtherNames(column string) (names []string) {
 	return names
 }
 
+// ForSpecs returns t with codecs.Type.Caseless in the types of its columns. SQL has UserTypes instead.
+func (t *SourceTable) ForSpecs() *SourceTable {
+	marked, row := *t, *t.Row
+	marked.Row, row.Fields = &row, slices.Clone(row.Fields)
+	for i, f := range row.Fields {
+		if slices.Contains(t.Caseless, f.Name) {
+			caseless := *f.Type // columns may share their type
+			caseless.Caseless, row.Fields[i].Type = true, &caseless
+		}
+	}
+	return &marked
+}
+
 // storedTable is the stored form of a SourceTable.
 type storedTable struct {
 	Topic string   `json:"topic"`
@@ -60,13 +75,14 @@ type storedTable struct {
 	Widths   map[string]int    `json:"padded,omitempty"`
 	NewNames map[string]string `json:"new_names,omitempty"`
 	MissedMs int64             `json:"missed_ms,omitempty"`
+	Caseless []string          `json:"caseless,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler.
 func (t SourceTable) MarshalJSON() ([]byte, error) {
 	stored := storedTable{
 		Topic: t.Topic, Name: t.Name, Key: t.Key, storedRow: storeRow(t.Row), Widths: map[string]int{},
-		NewNames: t.NewNames, MissedMs: t.MissedMs,
+		NewNames: t.NewNames, MissedMs: t.MissedMs, Caseless: t.Caseless,
 	}
 	for _, f := range t.Row.Fields {
 		if f.Type.Width > 0 {
@@ -84,7 +100,7 @@ func (t *SourceTable) UnmarshalJSON(text []byte) error {
 	}
 	*t = SourceTable{
 		Topic: stored.Topic, Name: stored.Name, Key: stored.Key, Row: stored.rowType(), NewNames: stored.NewNames,
-		MissedMs: stored.MissedMs,
+		MissedMs: stored.MissedMs, Caseless: stored.Caseless,
 	}
 	for i, f := range t.Row.Fields {
 		if width := stored.Widths[f.Name]; width > 0 {

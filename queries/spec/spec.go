@@ -55,8 +55,12 @@ type Query struct {
 	Flawed   bool     // Parse found problems
 	Warnings Warnings // about numbers that seem to be in another unit
 
+	// NeedsMeanings means that the stage needs feature.Meanings.
+	NeedsMeanings bool
+
 	doc          *document
 	paths        int     // the largest number of ways by which a record reaches the stage through unions
+	endless      bool    // a source of the stage, or of an earlier one, lacks "until"
 	changeStream *Source // the rows are still the changes in this topic, see Source.changeStream; nil if they are not
 }
 
@@ -110,7 +114,8 @@ type Source struct {
 
 	At *Node // nil if this side of the join is missing
 
-	unknown bool // it reads a stage or a query that could not be parsed, see Query.readsUnknown
+	unknown   bool // it reads a stage or a query that could not be parsed, see Query.readsUnknown
+	compacted bool // see Environment.IsCompacted
 }
 
 // Join is the field "join", or an element of its list. Its sides are in Query.Sources.
@@ -174,6 +179,8 @@ type Aggregate struct {
 	Param     int64
 	Separator string  // list form of string_agg
 	Filter    *Filter // list form: condition on the rows to aggregate; nil = all rows
+	// Constant is Param as it is written.
+	Constant codecs.Value
 
 	At *Node
 }

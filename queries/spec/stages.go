@@ -166,9 +166,12 @@ func (g *graph) implicitStage(name string, source Source) *Query {
 // noteSources passes on what the readers of a stage need to know about the way its rows have come.
 func (q *Query) noteSources() {
 	for i := range q.Sources {
-		q.paths = max(q.paths, q.Sources[i].paths())
+		s := &q.Sources[i]
+		q.paths = max(q.paths, s.paths())
+		q.endless = q.endless || s.Topic != "" && !s.UntilEnd ||
+			slices.ContainsFunc(s.From, func(from *Query) bool { return from.endless })
 	}
-	if len(q.Sources) > 0 && !q.combinesRows() && q.Steps["distinct"] == nil {
+	if len(q.Sources) > 0 && !q.combinesRows() && !q.HasPattern() && q.Steps["distinct"] == nil {
 		q.changeStream = q.Sources[0].changeStream()
 	}
 }

@@ -255,6 +255,9 @@ func (a *Aggregate) json(inList bool) string {
 	switch second {
 	case "p":
 		param = strconv.FormatFloat(float64(a.Param)/1000, 'f', -1, 64)
+		if a.Param > 0 && a.Param < 1000 {
+			param = quote(param + "%")
+		}
 	case "by":
 		param = a.By.String()
 	case "separator":

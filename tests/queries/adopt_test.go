@@ -161,10 +161,10 @@ var streamVariants = map[string]string{
 	"as_of with reader": "SELECT item, v FROM " + asOf + " | SELECT v, count(*) AS n FROM w GROUP BY v",
 	"join with ttl":     ttlJoin,
 	"stream":            `"source":{"topic":"shop.t"},"select":{"v":"v"}`,
-	"windows": `"source":{"topic":"shop.t"},"filter":"id < 9","window":{"tumbling":"1s"},"emit":"changes",` +
+	"windows": `"source":{"topic":"shop.t","table":false},"filter":"id < 9","window":{"tumbling":"1s"},"emit":"changes",` +
 		`"group_by":["v"],"aggregate":{"n":"count()"}`,
 	"interval join": `"join":{"on":[["item","id"]],"window":{"before":"1d"},"left":{"topic":"sales","event_time":"at"},` +
-		`"right":{"topic":"shop.t"}},"select":{"v":"right.v"}`,
+		`"right":{"topic":"shop.t","table":false}},"select":{"v":"right.v"}`,
 	"stream in SQL": `"tables":{"shop.t":{"table":false}},"sql":"SELECT v FROM shop.t"`,
 }
 

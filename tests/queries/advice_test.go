@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/internal/loss"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/querytest"
@@ -230,7 +231,8 @@ func TestAdviceForTablesAtOtherTimes(t *testing.T) {
 			text := named("q", with(`"table":{"ttl":"`+c.ttl+`"}`))
 			warning := s.diagnostics(text)
 			parts := remedyIn(t, warning, `(?:("event_time": ".*?") and )?("table": (?:true|\{.*?\}))`)
-			s.create(text)
+			_, _, _, err := s.Changes.Create(loss.WithConsent(t.Context(), true), []byte(text))
+			s.check(err)
 			s.wantWarnings("q", warning)
 			if w := s.Status.WhyNoRows(t.Context(), "q"); len(s.rowsOf("q")) == 0 && !strings.Contains(w.Advice, parts[1]) {
 				t.Errorf("%s: a reader is told %+v", text, w)

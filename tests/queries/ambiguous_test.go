@@ -13,7 +13,7 @@ func TestHyphenatedFieldNames(t *testing.T) {
 	t.Parallel()
 	m := previewManager(querytest.Bus(t, []string{`{"host-name":"web","host":5,"name":3,"a":{"x-y":1},"Date Time":"x","items":[{"sku":1}]}`}))
 	for text, want := range map[string]string{
-		`host-name`:            `host-name is a difference in an expression, but the records of topic "in" have a field of that name: to read it, write ["host-name"]`,
+		`host-name`:            `refused: host-name is a difference in an expression, but the records of topic "in" have a field of that name: to read it, write ["host-name"]`,
 		`a.x-y > 1`:            `to read it, write a["x-y"]`,
 		"`host-name`":          `is a string in an expression`,
 		`'host-name' == 'web'`: `is a string in an expression`,
@@ -34,7 +34,10 @@ func TestHyphenatedFieldNames(t *testing.T) {
 	} {
 		spec := `{"name":"q","source":{"topic":"in"},"select":{"x":` + string(codecs.AppendJSONString(nil, text)) + `}}`
 		warnings, err := m.Changes.Validate(t.Context(), []byte(spec))
-		if err != nil || want == "" && len(warnings) > 0 || want != "" && (len(warnings) != 1 || !strings.Contains(warnings[0], want)) {
+		if err != nil {
+			warnings = []string{"refused: " + err.Error()}
+		}
+		if want == "" && len(warnings) > 0 || want != "" && (len(warnings) != 1 || !strings.Contains(warnings[0], want)) {
 			t.Errorf("%s: %q, %v; want %s", text, warnings, err, want)
 		}
 	}
@@ -48,25 +51,26 @@ func TestMistakenUnits(t *testing.T) {
 	}))
 	const hour = `"window":{"tumbling":"1h"},"aggregate":`
 	for rest, want := range map[string]string{
-		hour + `{"p":"percentile(x, 0.95)"}`:                     `percentile(x, 0.95) means 0.95 percent; for 95 percent write percentile(x, 95)`,
-		hour + `[{"fn":"percentile","field":"x","p":0.999}]`:     `write percentile(x, 99.9)`,
+		hour + `{"p":"percentile(x, 0.95)"}`:                     `refused: percentile takes a percentage`,
+		hour + `[{"fn":"percentile","field":"x","p":0.999}]`:     `write 99.9 for`,
 		hour + `{"p":"percentile(x, 95)","q":"percentile(x,1)"}`: "",
-		hour + `{"n":"count(x > 5)"}`:                            `count(x > 5) counts the rows where that is false too`,
+		hour + `{"n":"count(x > 5)"}`:                            `refused: count(x > 5) would also count`,
 		hour + `{"n":"count(x)"}`:                                "",
 
 		`"window":{"tumbling":60},"aggregate":{"n":"count()"}`:     `"tumbling": 60 is in milliseconds; seconds are written "60s"`,
 		`"ttl":86400,"aggregate":{"n":"count()"},"emit":"changes"`: `"ttl": 86400 is in milliseconds`,
 		`"window":{"session":1500},"aggregate":{"n":"count()"}`:    "",
 
-		`"select":{"d":"date(s)"}`:                                 `date(s) reads milliseconds since 1970, but s seems to be seconds in the records of topic "in"; int(s) * 1000 converts`,
-		`"filter":"HOUR(us) > 5"`:                                  `hour(us) reads milliseconds since 1970, but us seems to be microseconds`,
+		`"select":{"d":"date(s)"}`:                                 `refused: date(s) reads milliseconds since 1970, but s seems to be seconds in the records of topic "in"; int(s) * 1000 converts`,
+		`"filter":"HOUR(us) > 5"`:                                  `refused: hour(us) reads milliseconds since 1970, but us seems to be microseconds`,
 		`"select":{"d":"date(ms) + string(s)"}`:                    "",
-		`"filter":"at > '2024-03-05 14:00:00'"`:                    `compares texts, and topic "in" has times like "2024-03-05T14:07:00.5Z"`,
-		`"filter":"at >= '2024-03-05T14:00:00+01:00'"`:             `compares texts`,
+		`"filter":"at > '2024-03-05 14:00:00'"`:                    "",
+		`"filter":"at > '2024/03/05 14:00:00'"`:                    `compares texts, and topic "in" has times like "2024-03-05T14:07:00.5Z"`,
+		`"filter":"at >= '2024-03-05T14:00:00+01:00'"`:             "",
 		`"filter":"at >= '2024-03-05T14:00:00Z'"`:                  "",
 		`"filter":"at >= '2024-03-05'"`:                            "",
-		`"filter":[{"field":"at","op":"eq","value":"2024-03-05"}]`: `compares texts`,
-		`"filter":"code == 500"`: `code == 500 compares with int, but code is string in the sampled records of topic "in"; ` +
+		`"filter":[{"field":"at","op":"eq","value":"2024-03-05"}]`: `compare date(at)`,
+		`"filter":"code == 500"`: `refused: code == 500 compares with int, but code is string in the sampled records of topic "in"; ` +
 			`write the number in quotes, or compare float(code)`,
 		`"filter":"x != '1' or at == 'b'"`:                  `x != "1" compares with string, but x is int`,
 		`"filter":"code in [500, 404.5]"`:                   `compares with number, but code is string`,
@@ -77,7 +81,10 @@ func TestMistakenUnits(t *testing.T) {
 		`"select":{"r":"app.k8s.io/name"}`: `to read it, write app.k8s["io/name"]`,
 	} {
 		warnings, err := m.Changes.Validate(t.Context(), []byte(`{"name":"q","source":{"topic":"in","until":"end"},`+rest+`}`))
-		if err != nil || want == "" && len(warnings) > 0 || want != "" && (len(warnings) != 1 || !strings.Contains(warnings[0], want)) {
+		if err != nil {
+			warnings = []string{"refused: " + err.Error()}
+		}
+		if want == "" && len(warnings) > 0 || want != "" && (len(warnings) != 1 || !strings.Contains(warnings[0], want)) {
 			t.Errorf("%s: %q, %v; want %s", rest, warnings, err, want)
 		}
 	}

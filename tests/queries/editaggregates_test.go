@@ -262,7 +262,7 @@ func TestEditedGroupsOfIntervals(t *testing.T) {
 		s := newSpansScene(t)
 		s.commit(spanRow(1, "P30D"))
 		grouping := func(key, aggregates string) string {
-			return named("q", `"source":{"topic":"shop.t"},"group_by":[{"`+key+`":"span"}],"emit":"changes",`+
+			return named("q", `"source":{"topic":"shop.t","table":false},"group_by":[{"`+key+`":"span"}],"emit":"changes",`+
 				`"max_disk_bytes":"1GiB","aggregate":{`+aggregates+`}`)
 		}
 		s.create(grouping("k", `"set":"collect_set(span)","m":"mode(span)"`))

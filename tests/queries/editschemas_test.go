@@ -238,7 +238,7 @@ func TestEditBeforeASinkWithASchema(t *testing.T) {
 
 // enumWith returns an Avro enum with a default, and with further symbols.
 func enumWith(more string) string {
-	return `{"type":"enum","name":"E","symbols":["UNKNOWN","FAILED"` + more + `],"default":"UNKNOWN"}`
+	return `{"type":"enum","name":"E","symbols":["UNKNOWN","FAILED","NONE"` + more + `],"default":"UNKNOWN"}`
 }
 
 const timedByID = `{"topic":"in","event_time":"id","max_out_of_orderness":"0s"}`

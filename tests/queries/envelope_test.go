@@ -214,7 +214,8 @@ func TestEditThatNamesAWrapper(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, nil)
 	filtered := func(filter string) *plan.Plan {
-		return querytest.Plan(t, b, `{"name":"q",`+changeStream+`,"group_by":["_id"],"aggregate":{"n":"count()"},`+
+		return querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","envelope":"debezium","table":false},`+
+			`"group_by":["_id"],"aggregate":{"n":"count()"},`+
 			`"ttl":"1d","filter":"`+filter+`"}`)
 	}
 	for filter, want := range map[string]bool{"_id != 'b'": true, "_id['$oid'] != 'b'": false} {

@@ -84,7 +84,7 @@ func TestGroupsHaveTheirOwnIntervals(t *testing.T) {
 // TestGroupsOfStreamsKeepTheirIntervals: a later row with an equal interval does not give its group a second row.
 func TestGroupsOfStreamsKeepTheirIntervals(t *testing.T) {
 	t.Parallel()
-	const groups = `"source":{"topic":"shop.t"},"group_by":["span"],"emit":"changes",` +
+	const groups = `"source":{"topic":"shop.t","table":false},"group_by":["span"],"emit":"changes",` +
 		`"aggregate":{"n":"count()","m":"mode(span)"},"select":{"span":"span","n":"n","m":"m"}`
 	windows := map[string]string{
 		"running": `,"max_state_bytes":1000000`, "tumbling": `,"window":{"tumbling":"1d"}`,

@@ -18,18 +18,17 @@ func TestStatusHasNotices(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, []string{`{"x":1}`}), "one")
 		defer m.stop()
 		_, warnings, _, err := m.Changes.Create(t.Context(), []byte(`{"name":"q","source":{"topic":"in","until":"end"},"window":{"tumbling":60},
-			"aggregate":{"p":"percentile(x, 0.95)"}}`))
-		if err != nil || len(warnings) != 2 || !strings.Contains(warnings[0], `"60s"`) || !strings.Contains(warnings[1], "percentile(x, 95)") {
+			"aggregate":{"p":"percentile(x, 95)"}}`))
+		if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], `"60s"`) {
 			t.Errorf("the answer warns %q, %v", warnings, err)
 		}
-		if s := m.status("q"); len(s.Warnings) != 2 {
+		if s := m.status("q"); len(s.Warnings) != 1 {
 			t.Errorf("the status warns %q", s.Warnings)
 		}
 	})
 }
 
-// TestEpochSecondsAreNoticed: event times that can only be seconds cause a warning in the response and in the status.
-// It disappears once the source names the unit.
+// TestEpochSecondsAreNoticed: event times that can only be seconds are refused until the source names the unit.
 func TestEpochSecondsAreNoticed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -40,11 +39,8 @@ func TestEpochSecondsAreNoticed(t *testing.T) {
 		}
 		const want = `"event_time_unit": "s"`
 		_, warnings, _, err := m.Changes.Create(t.Context(), []byte(spec("q", "")))
-		if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], want) || !strings.Contains(warnings[0], "seconds") {
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the answer warns %q, %v", warnings, err)
-		}
-		if s := m.status("q"); len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], want) {
-			t.Errorf("the status warns %q", s.Warnings)
 		}
 		_, warnings, _, err = m.Changes.Create(t.Context(), []byte(spec("s", `,"event_time_unit":"s"`)))
 		if err != nil || len(warnings) != 0 {

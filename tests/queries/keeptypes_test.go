@@ -52,7 +52,7 @@ func TestKeepTypesThroughSteps(t *testing.T) {
 		in:                             whole,
 		`"sql":"SELECT * FROM \"in\""`: whole,
 		in + `,"select":{"a":"ms ?? at","b":"[e, e]","c":"{x: day}","d":"map(legs, #.ns)"}`:                                                                      us + " [A|B] {date} [" + ns + "]",
-		in + `,"select":{"a":"lower(e)","b":"legs[0].e ?? \"C\"","c":"string(e)","d":"at - ms","e":"day + 1","f":"id[0:3]","g":"e + e","h":"e[0:1]"}`:            "- - - - - - - -",
+		in + `,"select":{"a":"lower(e)","b":"legs[0].e ?? \"C\"","c":"string(e)","d":"at - ms","e":"day + 1000","f":"id[0:3]","g":"e + e","h":"e[0:1]"}`:         "- - - - - - - -",
 		in + `,"unnest":{"path":"legs","as":"leg"},"select":{"e":"leg.e","ns":"leg.ns"}`:                                                                         "A|B " + ns,
 		in + `,"group_by":["e","day"],"window":{"tumbling":"1h"},"aggregate":{"a":"max(at)","b":"collect(e)","c":"sum(day)"}`:                                    "A|B date " + us + " [A|B] - " + ms + " " + ms,
 		`"join":{"type":"left","on":[["id","id"]],"window":{"within":"1h"},"left":{"topic":"in"},"right":{"topic":"in"}},"select":{"a":"left.e","b":"right.at"}`: "A|B " + us,

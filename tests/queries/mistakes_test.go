@@ -5,11 +5,12 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/internal/loss"
 	"leat/log"
 	"leat/queries/querytest"
 )
 
-// TestWarningsAboutValues: mistakes that the records reveal are reported when a query is created, and in the status of
+// TestWarningsAboutValues: mistakes that the records reveal are refused when a query is created, and are in the status of
 // a query that was created before the records. Correct queries get no such warning.
 func TestWarningsAboutValues(t *testing.T) {
 	t.Parallel()
@@ -63,10 +64,15 @@ func TestWarningsAboutValues(t *testing.T) {
 			text := `{"name":"q",` + members + `}`
 			m.create(text)
 			querytest.Append(t, b, 0, `{"n":7,"f":7.0,"s":"7","yes":true,"either":7,"nothing":null,"list":[1]}`, `{"n":8,"either":"8"}`)
-			answer, err := m.Changes.Validate(t.Context(), []byte(text))
+			answer, err := m.Changes.Validate(t.Context(), []byte(named("new", members)))
+			if (err != nil) != (want != "") {
+				t.Errorf("%s: the answer is %q, %v; want %q", members, answer, err, want)
+			} else if err != nil {
+				answer = []string{err.Error()}
+			}
 			for where, warnings := range map[string][]string{"answer": answer, "status": m.status("q").Warnings} {
 				warned := hasWarning(warnings, never) || hasWarning(warnings, "not an aggregate")
-				if err != nil || warned != (want != "") || warned && !hasWarning(warnings, want) {
+				if warned != (want != "") || warned && !hasWarning(warnings, want) {
 					t.Errorf("%s: the %s has %q, %v; want %q", members, where, warnings, err, want)
 				}
 			}
@@ -82,7 +88,6 @@ func TestWarningsWithoutRecords(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, nil), "one")
 		defer m.stop()
 		for members, want := range map[string]string{
-			windows + `{"x":"avg(sum(n))"}`:                                               "cannot be nested",
 			`},"select":{"x":"sum(list)"}`:                                                "",
 			`,"max_ahead":"5m"` + windows + `{"n":"count()"}`:                             `"max_out_of_orderness": "5m" prevents`,
 			`,"max_ahead":"5m","max_out_of_orderness":"5m"` + windows + `{"n":"count()"}`: "",
@@ -132,7 +137,10 @@ func TestTableWithoutItsBeginning(t *testing.T) {
 			m := startManager(t, b, "one")
 			defer m.stop()
 			text := `{"name":"q",` + members + `}`
-			m.create(text)
+			if _, _, _, err := m.Changes.Create(loss.WithConsent(t.Context(), true), []byte(text)); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
 			if err := b.Trim("in", 0, 1); err != nil {
 				t.Fatal(err)
 			}
@@ -140,7 +148,7 @@ func TestTableWithoutItsBeginning(t *testing.T) {
 				t.Errorf("%s has read all records, and warns %q", members, s.Warnings)
 			}
 			m.must(m.restartAnyway)
-			answer, err := m.Changes.Validate(t.Context(), []byte(text))
+			answer, err := m.Changes.Validate(t.Context(), []byte(named("new", members)))
 			for where, warnings := range map[string][]string{"answer": answer, "status": m.status("q").Warnings} {
 				if warned := hasWarning(warnings, "table lacks"); err != nil || warned != (want != "") || warned && !hasWarning(warnings, want) {
 					t.Errorf("%s: the %s has %q, %v; want %q", members, where, warnings, err, want)

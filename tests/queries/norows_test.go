@@ -91,15 +91,17 @@ func noRowsCases() map[string]noRowsCase {
 	with := func(spec, members string) string { return strings.ReplaceAll(spec, "@", ","+members+"@") }
 	end, wait := adding(`"until": "end"`, replaceQ), func(*managed, string, string) {}
 	return map[string]c{
-		"empty topic":    {spec: plain, records: one(), reason: "no_records", says: `topic "in"`, follow: producing(`{}`)},
-		"all written":    {spec: plain, records: one(1), reason: "caught_up", follow: producing(`{}`)},
-		"changes":        {spec: strings.Replace(windows, `"window"`, `"emit":"changes","window"`, 1), records: one(1), reason: "caught_up", follow: producing(at(2)[0])},
-		"start":          {spec: with(plain, `"start":"latest"`), records: one(1), reason: "skipped", follow: replacing(`,"start":"latest"`, "")},
-		"filter":         {spec: with(plain, `"filter":"k == 'b'"`), records: one(1), reason: "filtered", follow: replacing("'b'", "'a'")},
-		"having":         {spec: with(strings.Replace(windows, `"window"`, `"having":"n > 5","window"`, 1), `"until":"end"`), records: one(1), reason: "filtered", follow: replacing("> 5", "> 0")},
-		"dead letters":   {spec: strings.Replace(windows, `"t"`, `"time"`, 1), records: one(1, 20000), reason: "dead_letters", says: "the first error is", follow: replacing(`"time"`, `"t"`)},
-		"newer record":   {spec: windows, records: one(1), reason: "watermark", says: "GET /queries/q/open", follow: producing(at(10000)[0])},
-		"key types":      {spec: strings.Replace(with(join, `"until":"end"`), `["k","k"]`, `["k","t"]`, 1), records: one(1), reason: "filtered", says: "left.k is string and right.t is number", follow: replacing(`["k","t"]`, `["k","k"]`)},
+		"empty topic":  {spec: plain, records: one(), reason: "no_records", says: `topic "in"`, follow: producing(`{}`)},
+		"all written":  {spec: plain, records: one(1), reason: "caught_up", follow: producing(`{}`)},
+		"changes":      {spec: strings.Replace(windows, `"window"`, `"emit":"changes","window"`, 1), records: one(1), reason: "caught_up", follow: producing(at(2)[0])},
+		"start":        {spec: with(plain, `"start":"latest"`), records: one(1), reason: "skipped", follow: replacing(`,"start":"latest"`, "")},
+		"filter":       {spec: with(plain, `"filter":"k == 'b'"`), records: one(1), reason: "filtered", follow: replacing("'b'", "'a'")},
+		"having":       {spec: with(strings.Replace(windows, `"window"`, `"having":"n > 5","window"`, 1), `"until":"end"`), records: one(1), reason: "filtered", follow: replacing("> 5", "> 0")},
+		"dead letters": {spec: strings.Replace(windows, `"t"`, `"time"`, 1), records: one(1, 20000), reason: "dead_letters", says: "the first error is", follow: replacing(`"time"`, `"t"`)},
+		"newer record": {spec: windows, records: one(1), reason: "watermark", says: "GET /queries/q/open", follow: producing(at(10000)[0])},
+		"key types": {spec: strings.Replace(with(join, `"max_out_of_orderness":"0s"`), `["k","k"]`, `["k","t"]`, 1), records: one(),
+			before: func(m *managed) { querytest.Append(m.t, m.bus, 0, at(1, 100000)...) },
+			reason: "filtered", says: "left.k is string and right.t is number", follow: replacing(`["k","t"]`, `["k","k"]`)},
 		"file":           {spec: windows, records: one(1), reason: "watermark", follow: end},
 		"file, join":     {spec: join, records: one(1), reason: "watermark", says: "each source", follow: end},
 		"file, stages":   {spec: stages, records: one(1), reason: "watermark", follow: end},
@@ -112,7 +114,7 @@ func noRowsCases() map[string]noRowsCase {
 		"clock":          {spec: with(windows, clock), records: one(now), reason: "watermark", says: "no action is needed", follow: wait},
 		"no partition":   {spec: windows, records: [][]string{at(1, 20000), nil}, reason: "partition", says: "partition 1", follow: adding(`"idle_timeout"|:"5s"`, editQ)},
 		"slow partition": {spec: windows, records: [][]string{at(1), at(1, 20000)}, reason: "partition", says: "partition 0", follow: adding(`"idle_timeout"|:"5s"`, editQ)},
-		"seconds":        {spec: with(windows, `"max_ahead":"36500d"`), records: one(1700000000, 1700000020), reason: "time_unit", follow: adding(`"event_time_unit": "s"`, rebuildQ)},
+		"seconds":        {spec: with(windows, `"max_ahead":"36500d","event_time_unit":"ms"`), records: one(1700000000, 1700000020), reason: "time_unit", follow: replacing(`"ms"`, `"s"`)},
 		"newest first": {spec: droppingLateRows(windows), records: one(90000, 20000, 1), reason: "late", follow: func(m *managed, _, advice string) {
 			adding(`"max_out_of_orderness"|:"90s"`, rebuildQ)(m, windows, advice)
 			querytest.Append(m.t, m.bus, 0, at(100000)...) // it closes only the window of the oldest row
@@ -128,8 +130,6 @@ func noRowsCases() map[string]noRowsCase {
 			reason: "failed", says: "not a JSON object", follow: func(m *managed, _, advice string) {
 				adding(`|"filter":"true"`, replaceQ)(m, plain, advice)
 			}},
-		"endless groups": {spec: `{"name":"q","source":{"topic":"in"},"group_by":["k"],"max_disk_bytes":"1GiB"@}`,
-			records: one(1), reason: "emit", follow: adding(`"emit": "changes"`, rebuildQ)},
 		"rare changes": {spec: `{"name":"q","source":{"topic":"in"},"group_by":["k"],"aggregate":{"n":"count()"},` +
 			`"max_disk_bytes":"1GiB","emit":{"changes":{"every":"20s"}}}`, records: one(1), reason: "emit", says: "20s",
 			before: producingLater, follow: wait},

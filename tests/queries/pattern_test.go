@@ -236,10 +236,10 @@ func TestAggregateInACondition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, ovenReadings()), "one")
 		defer m.stop()
-		_, warnings := m.previewText(`"source":` + timedInput + `,"pattern":{"by":"k","within":"1m",` +
-			`"steps":[{"when":"sum(v) > 1"}]}`)
-		if !strings.Contains(warnings, `"values" of a step`) || strings.Contains(warnings, `"aggregate"`) {
-			t.Errorf("the warnings are %q", warnings)
+		problem := m.diagnostics(named("q", `"source":`+timedInput+`,"pattern":{"by":"k","within":"1m",`+
+			`"steps":[{"when":"sum(v) > 1"}]}`))
+		if !strings.Contains(problem, `"values" of a step`) || strings.Contains(problem, `"aggregate"`) {
+			t.Errorf("the problem is %q", problem)
 		}
 	})
 }

@@ -15,7 +15,7 @@ func TestReadersHaveUniqueKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, []string{`{"id":1,"a-b":1,"v":1}`, `{"id":2,"a-b":2,"v":2}`}), "one")
 		defer m.stop()
-		m.create(named("q", `"source":{"topic":"in","table":{"key":"[\"a-b\"]"}},"select":{"x":"a-b","v":"v"}`))
+		m.create(named("q", `"source":{"topic":"in","table":{"key":"[\"a-b\"]"}},"select":{"x":"a - b","v":"v"}`))
 		m.create(named("w", tableIn+`,`+sumBy))
 		m.create(named("reader", `"source":{"query":"q"},"select":{"v":"v"}`))
 		m.create(named("joined", `"join":{"type":"full","on":[["k","k"]],"left":{"query":"w"},"right":{"query":"w"}},`+

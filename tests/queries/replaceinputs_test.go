@@ -168,7 +168,7 @@ func TestReplaceBoundedQueries(t *testing.T) {
 		"windows end":         {windows, "", end, false, "a:1 b:12", ""},
 		"windows continue":    {windows, end, "", true, "a:1 a:12 b:12", "has closed its last groups and windows"},
 		"total":               {total, end, end, false, "a:13", ""},
-		"total ends":          {total, "", end, false, "b:13", ""},
+		"total ends":          {total, "", end, false, "a:13 b:null,withdrawn:true b:13", ""},
 		"total has grown":     {total, end, end, true, "a:13 b:38", "has closed its last groups and windows"},
 		"changing total ends": {total + `,"emit":"changes"`, "", end, false, "a:13 b:13", ""},
 	} {

@@ -27,7 +27,7 @@ func TestRecomputingAfterAnEnumHasChanged(t *testing.T) {
 	}
 	specs := map[string]func(symbols string) string{
 		"spec": func(symbols string) string {
-			return named("q", wholeRows+`,"filter":"k in [`+symbols+`]","aggregate":{"total":"sum(v)"}`+keepsGroups)
+			return named("q", wholeRows+`,"filter":"string(k) in [`+symbols+`]","aggregate":{"total":"sum(v)"}`+keepsGroups)
 		},
 		"SQL": func(symbols string) string {
 			return named("q", `"sql":"SELECT sum(v) AS total FROM \"in\" WHERE k IN (`+symbols+`)"`)

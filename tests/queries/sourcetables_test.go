@@ -164,7 +164,7 @@ func TestNaNInASource(t *testing.T) {
 	})
 }
 
-// TestComparisonOfMismatchedSourceTypes: a comparison that would be true only in SQL gets a warning, and its advice
+// TestComparisonOfMismatchedSourceTypes: values are compared as in SQL, or the comparison is refused with advice that
 // works.
 func TestComparisonOfMismatchedSourceTypes(t *testing.T) {
 	t.Parallel()
@@ -178,13 +178,13 @@ func TestComparisonOfMismatchedSourceTypes(t *testing.T) {
 			return `"join":{"on":[["` + left + `","` + right + `"]],"left":` + side + `,"right":` + side + `}`
 		}
 		where := func(filter string) string { return followed + `,"filter":"` + filter + `"` }
-		for rest, warning := range map[string]string{
+		for rest, problem := range map[string]string{
 			on("day", "epoch_ms(at)"): "is a number", on("id", "at"): "epoch_ms(id) and epoch_ms(at)",
-			on("name", "code"):    "rtrim(code)",
-			where("code == 'DE'"): "rtrim(code)", where("code in ['USA', 'DE']"): "rtrim(code)",
-			where("name == code"): "rtrim(code)", on("id", "id") + `,"filter":"'DE' == right.code"`: "rtrim(right.code)",
+			on("name", "code"):    "",
+			where("code == 'DE'"): "", where("code in ['USA', 'DE']"): "",
+			where("name == code"): "", on("id", "id") + `,"filter":"'DE' == right.code"`: "",
 
-			`"with":{"a":{` + followed + `,"select":{"c":"code"}}},"source":{"query":"a"},"filter":"c == 'DE'"`: "rtrim(c)",
+			`"with":{"a":{` + followed + `,"select":{"c":"code"}}},"source":{"query":"a"},"filter":"c == 'DE'"`: "",
 
 			on("at", "day"): "", on("day", "date_trunc('day', at)"): "", on("date(at)", "at"): "",
 			on("epoch_ms(at)", "epoch_ms(day)"): "", on("epoch_ms(day)", "epoch_ms(date_trunc('day', at))"): "",
@@ -194,12 +194,10 @@ func TestComparisonOfMismatchedSourceTypes(t *testing.T) {
 		} {
 			text := named("q", rest+`,"aggregate":{"n":"count()"}`)
 			warnings, err := s.Changes.Validate(t.Context(), []byte(text))
-			s.check(err)
-			got := strings.Join(warnings, "\n")
-			if !strings.Contains(got, warning) || warning == "" && got != "" || len(warnings) > 1 {
-				t.Errorf("%s has the warnings %q, want %q", rest, got, warning)
+			if (err == nil) != (problem == "") || !strings.Contains(fmt.Sprint(err), problem) || len(warnings) > 0 {
+				t.Errorf("%s gives %q, %v; want %q", rest, warnings, err, problem)
 			}
-			if warning == "" {
+			if problem == "" {
 				s.create(text)
 				s.wantTable("q", `{"n":1}`)
 				s.check(s.Changes.Delete(t.Context(), "q"))

@@ -12,9 +12,9 @@ import (
 func TestWarningsOfLostKeys(t *testing.T) {
 	t.Parallel()
 	const (
-		stream  = `"source":{"topic":"in"},`
+		stream  = `"source":{"topic":"in","table":false},`
 		groups  = `"group_by":["id"],"aggregate":{"n":"count()"},"emit":"changes","max_state_bytes":1000000`
-		windows = `"source":{"topic":"in","event_time":"v"},"group_by":["id"],"window":{"tumbling":"1s"},` +
+		windows = `"source":{"topic":"in","event_time":"v","table":false},"group_by":["id"],"window":{"tumbling":"1s"},` +
 			`"aggregate":{"n":"count()"}`
 	)
 	nothing := func(*swept) {}

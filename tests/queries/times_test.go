@@ -124,7 +124,7 @@ func TestOperationsOnTimes(t *testing.T) {
 func TestStepsOverTimes(t *testing.T) {
 	t.Parallel()
 	const from, count = `"source":` + timesTable + `,`, `,"aggregate":{"n":"count()"}`
-	const stream = `"source":{"topic":"shop.t","until":"end"},`
+	const stream = `"source":{"topic":"shop.t","until":"end","table":false},`
 	join := func(left, right string) string {
 		return fmt.Sprintf(`"join":{"left":%s,"right":%[1]s,"on":[[%q,%q]]}`, timesTable, left, right) + count
 	}
@@ -196,7 +196,7 @@ func TestStepsOverTimes(t *testing.T) {
 func TestTimesAsKeysOfTables(t *testing.T) {
 	t.Parallel()
 	const bySpan = `"table":{"key":"span"}}`
-	const rows = `"source":{"topic":"shop.t","until":"end"},"select":{"id":"id","span":"span"}`
+	const rows = `"source":{"topic":"shop.t","until":"end","table":false},"select":{"id":"id","span":"span"}`
 	synctest.Test(t, func(t *testing.T) {
 		s := newTimesScene(t)
 		s.create(named("w", rows))
@@ -252,30 +252,32 @@ func TestWarningsAboutTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTimesScene(t)
 		for filter, want := range map[string]string{
-			`day + 30 > at`:                  `30 counts as milliseconds; for days, write duration("30d")`,
-			`7 + day > at`:                   `write duration("7d")`,
-			`day - (id + 1) > at`:            `write (id + 1) * duration("1d")`,
-			`day + 30 < now()`:               `write duration("30d")`,
-			`day - day > 30`:                 `not days: compare it with duration("30d")`,
-			`span > "long"`:                  `"long" is not an interval`,
-			`at + "1 day ago" != ""`:         `"1 day ago" is not an interval`,
-			`day > "2026-3-5"`:               `"2026-3-5" is not a time like`,
-			`opens > "9:00 PM"`:              `"9:00 PM" is not a time of day`,
-			`append_time() + "1mo" > now()`:  `counts as 30 days`,
-			`day + opens > at`:               `write date_trunc("day", day, "Europe/Berlin")`,
-			`day + opens + span > now()`:     `day + opens + span has no zone`,
-			`at + at != ""`:                  `their texts are joined`,
-			`day + duration("30d") > at`:     "",
-			`day + id * duration("1d") > at`: "",
-			`day + (at - local) > at`:        "",
-			`at + 30 > at`:                   "",
+			`day + 30 > at`:                 `30 counts as milliseconds; for days, write duration("30d")`,
+			`7 + day > at`:                  `write duration("7d")`,
+			`day - (id + 1) > at`:           `write (id + 1) * duration("1d")`,
+			`day + 30 < now()`:              `write duration("30d")`,
+			`day - day > 30`:                `not days: compare it with duration("30d")`,
+			`span > "long"`:                 `"long" is not an interval`,
+			`at + "1 day ago" != ""`:        `"1 day ago" is not an interval`,
+			`day > "2026-3-5"`:              `"2026-3-5" is not a time like`,
+			`opens > "9:00 PM"`:             `"9:00 PM" is not a time of day`,
+			`append_time() + "1mo" > now()`: `counts as 30 days`,
+			`day + opens > at`:              `write date_trunc("day", day, "Europe/Berlin")`,
+			`day + opens + span > now()`:    `day + opens + span has no zone`,
+			`at + at != ""`:                 `have no sum`,
+			`string(at) + string(at) + "1 day ago" != string(span)`: "",
+			`day - day > "30 ms" and epoch_ms(day) + 30 > at`:       "",
+			`day + duration("30d") > at`:                            "",
+			`day + id * duration("1d") > at`:                        "",
+			`day + (at - local) > at`:                               "",
+			`at + 30 > at`:                                          "",
 
 			`date_trunc("day", day, "Europe/Berlin") + span > at`: "",
 		} {
 			text, _ := json.Marshal(filter)
 			_, warnings, problems := s.Changes.CompileSpec(t.Context(),
 				[]byte(named("q", `"source":`+berlinTable+`,"filter":`+string(text))))
-			if got := strings.Join(warnings, "\n"); problems != nil || !strings.Contains(got, want) || want == "" && got != "" {
+			if got := strings.Join(warnings, "\n") + problems.String(); !strings.Contains(got, want) || want == "" && got != "" {
 				t.Errorf("%s: warnings %q, problems %v, want %q", filter, got, problems, want)
 			}
 		}

@@ -57,7 +57,11 @@ func specCommand(s *cli.Session, c *cobra.Command,
 
 func newQueryCreate(s *cli.Session) *cobra.Command {
 	var node string
+	var allowLoss bool
 	create := func(q client.Queries, ctx context.Context, spec []byte) (client.Accepted, error) {
+		if allowLoss {
+			q = q.AllowingLoss()
+		}
 		return q.On(node).Create(ctx, spec)
 	}
 	c := specCommand(s, &cobra.Command{
@@ -66,6 +70,7 @@ func newQueryCreate(s *cli.Session) *cobra.Command {
 		Example: "  leat query create -f delays_by_day.json",
 	}, create, createdOutcome)
 	nodeFlag(c, &node, "the node with the least load")
+	cli.AllowLossFlag(c.Flags(), &allowLoss)
 	return c
 }
 

@@ -246,7 +246,7 @@ func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 				"filter")
 		}
 		fields.NoteNullTests(e)
-		filter, s.found.Warnings = e, e.Warnings()
+		filter, s.found.Warnings = e, append(e.Mistakes(), e.Warnings()...)
 	}
 	var err error
 	if s.whole, _, err = fields.Field(codecs.Path{}); err != nil {

@@ -13,7 +13,6 @@ func TestAdHocNeedsNoLimit(t *testing.T) {
 	const sessions = source + `"group_by":["k"],"window":{"session":"1m"},`
 	in := input("in", `{"k":"a","n":1}`+"\n"+`{"k":"a","n":2}`+"\n"+`{"k":"b","n":3}`)
 	for _, members := range []string{
-		source + `"aggregate":{"n":"sum(n)"}`,
 		source + `"group_by":["k"]`,
 		source + `"top":{"n":1,"by":"n","per":["k"]}`,
 		source + `"over":{"per":"k","values":{"total":"sum(n)"}}`,

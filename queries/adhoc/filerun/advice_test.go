@@ -42,7 +42,7 @@ func TestAdviceOverFiles(t *testing.T) {
 				config.Inputs = append(config.Inputs, Input{Topic: "clicks", Open: text(`{"id":1,"at":1790000000000}`)})
 			}
 			if _, err := Run(t.Context(), config); err != nil {
-				t.Fatal(err)
+				return rows, err.Error()
 			}
 			return rows, warnings
 		}

@@ -129,13 +129,29 @@ func TestRunHasNotices(t *testing.T) {
 	t.Parallel()
 	var warned spec.Warnings
 	_, err := Run(t.Context(), Config{
-		Spec:   []byte(`{"name":"q","source":{"topic":"in"},"window":{"tumbling":"1h"},"aggregate":{"p":"percentile(v, 0.5)"}}`),
+		Spec:   []byte(`{"name":"q","source":{"topic":"in"},"window":{"tumbling":60},"aggregate":{"n":"count()"}}`),
 		Clock:  stillClock{},
 		Inputs: []Input{{Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(`{"v":1}`)), nil }}},
 		Output: engine.Output{Warned: func(w spec.Warnings) { warned = w }, Results: func([]byte) error { return nil }},
 	})
-	if want := `percentile(v, 0.5) means 0.5 percent; for 50 percent write percentile(v, 50)`; err != nil || strings.Join(warned, "; ") != want {
+	if want := `"tumbling": 60 is in milliseconds; seconds are written "60s"`; err != nil || strings.Join(warned, "; ") != want {
 		t.Errorf("%q, %v", warned, err)
+	}
+}
+
+func TestRunFailsBeforeAWrongRow(t *testing.T) {
+	t.Parallel()
+	_, err := Run(t.Context(), Config{
+		Spec:   []byte(`{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":"1h"},"aggregate":{"n":"count()"}}`),
+		Clock:  stillClock{},
+		Inputs: []Input{{Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(`{"t":1767603600}`)), nil }}},
+		Output: engine.Output{Results: func(row []byte) error {
+			t.Errorf("the run has written %s", row)
+			return nil
+		}},
+	})
+	if err == nil || !strings.Contains(err.Error(), `"event_time_unit": "s"`) {
+		t.Error(err)
 	}
 }
 

@@ -209,6 +209,9 @@ func (p parser) aggregates(q *Query, list *spec.Node, names *expr.Fields) {
 		if a.By != nil {
 			call.By = of(a.By)
 		}
+		if !aggregates.Named(a.Fn).Numbers {
+			expr.OrderByTime(&call)
+		}
 		q.names, q.calls = append(q.names, a.Name), append(q.calls, call)
 	}
 }

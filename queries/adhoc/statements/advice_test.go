@@ -41,7 +41,8 @@ func warningCases() []warningCase {
 			INSERT INTO r VALUES ('epoch');
 			CREATE MATERIALIZED VIEW m AS SELECT s.at FROM s JOIN as_of(r, s.at) r ON r.at = s.at`,
 			`later record; run (ALTER TABLE r .*?\))`, "", ""},
-		{`{"at":1709647620}`, plain, `seconds: (ALTER .*\)) reads`, `SELECT at::date::text FROM s`, "2024-03-05"},
+		{`{"at":1709647620}`, plain, `seconds: (ALTER .*?\)) reads`, `SELECT at::date::text FROM s`, "2024-03-05"},
+		{`{"at":1709647620}`, plain, `milliseconds, run (ALTER .*\))`, `SELECT at::date::text FROM s`, "1970-01-20"},
 		{`{"at":20240305}`, plain, `run (ALTER .*), and use at_utc`, day, "2024-03-05"},
 		{`{"at":45356}`, plain, `run (ALTER .*), and use at_utc`, day, "2024-03-05"},
 		{`{"at":19787}`, plain, `run (ALTER .*), and use at_utc`, day, "2024-03-05"},
@@ -54,7 +55,7 @@ func warningCases() []warningCase {
 		{`{"id":1,"status":"paid"}`, fmt.Sprintf(changes, "id int"), `run (ALTER .*?\)) for plain rows`, `TABLE m`, "1"},
 		{change, fmt.Sprintf(changes, "zip_code int"), `column "Zip Code" instead, after (ALTER .*? integer)`,
 			`SELECT "Zip Code" FROM s`, "3"},
-		{change, fmt.Sprintf(timed, `, envelope = 'debezium', "table" = false`) + windows, `microseconds: (ALTER .*?\)) converts`,
+		{change, fmt.Sprintf(timed, `, envelope = 'debezium', "table" = false`) + windows, `microseconds: (ALTER .*?\)) reads`,
 			`SELECT at::date::text FROM s`, "2024-03-05"},
 	}
 }
@@ -71,14 +72,17 @@ func TestWarningsAboutViewsHaveStatements(t *testing.T) {
 			if c.record != "" {
 				n.produce("s", []byte(`{"id":1}`), c.record) // an envelope needs the key
 			}
-			said, _ := n.outcome(t.Context(), Request{SQL: c.script})
+			said, err := n.outcome(t.Context(), Request{SQL: c.script})
+			if err != nil {
+				said = err.Error()
+			}
 			advice := regexp.MustCompile(c.advice)
 			found := advice.FindStringSubmatch(said)
 			if found == nil {
 				t.Fatalf("%s gives %s", c.script, said)
 			}
 			if strings.Contains(said, `drop the view "m"`) {
-				n.want(`DROP MATERIALIZED VIEW m`, "DROP…")
+				n.want(`DROP MATERIALIZED VIEW IF EXISTS m`, "DROP…")
 				c.script = strings.Replace(c.script, "s, at,", "s, at_utc,", 1)
 			}
 			n.want(found[1], strings.Fields(found[1])[0]+" TABLE…")
@@ -138,11 +142,11 @@ func TestAdviceOnAJoinWithEarlierRows(t *testing.T) {
 	n := start(t, Limits{})
 	n.bus.SetTime(time.Now().UnixMilli())
 	const view = `CREATE OR REPLACE MATERIALIZED VIEW m AS SELECT v FROM l JOIN %s r USING (id)`
-	said, _ := n.outcome(t.Context(), Request{SQL: `CREATE TABLE r (id int PRIMARY KEY, v int); INSERT INTO r VALUES (1, 7);
-		CREATE TABLE l (id int, at timestamptz) WITH (event_time = 'at'); INSERT INTO l VALUES (1, '1999-01-05');` +
-		fmt.Sprintf(view, "as_of(r, l.at)")})
-	if !strings.Contains(said, "leave out as_of") {
-		t.Fatal(said)
+	n.want(`CREATE TABLE r (id int PRIMARY KEY, v int); INSERT INTO r VALUES (1, 7);
+		CREATE TABLE l (id int, at timestamptz) WITH (event_time = 'at'); INSERT INTO l VALUES (1, '1999-01-05')`, "INSERT…")
+	_, err := n.outcome(t.Context(), Request{SQL: fmt.Sprintf(view, "as_of(r, l.at)")})
+	if !strings.Contains(fmt.Sprint(err), "leave out as_of") {
+		t.Fatal(err)
 	}
 	n.want(fmt.Sprintf(view, "r")+`; TABLE m`, "7…")
 }

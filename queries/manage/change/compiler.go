@@ -10,6 +10,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/internal/feature"
+	"leat/internal/loss"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/engine/monitor"
@@ -79,7 +80,15 @@ func (c *compiler) currentNames(ctx context.Context) plan.Names {
 func (c *compiler) newNames(ctx context.Context) plan.Names {
 	names := c.currentNames(ctx)
 	names.Records, names.Sinks, names.Writers = c.topics, sinkCheck{c.catalogue, c.runner}, c.writers
+	names.HasRead = c.hasRead
 	return names
+}
+
+// hasRead is plan.Names.HasRead.
+func (c *compiler) hasRead(query, topic string) bool {
+	q, err := c.catalogue.Find(query)
+	return err == nil && q.Parsed != nil &&
+		slices.ContainsFunc(q.Parsed.Topics(), func(s *spec.Source) bool { return s.Topic == topic })
 }
 
 // sinkCheck implements sinkbind.TargetCheck.
@@ -175,6 +184,13 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 	if err := c.requireLiveFrom(ctx, p.HasLiveFrom()); err != nil {
 		return v, err
 	}
+	if err := c.requireMeanings(ctx, p); err != nil {
+		return v, err
+	}
+	missing := c.newNames(ctx).MissingPartners(ctx, p) // these are among the warnings of p
+	if _, err := loss.Check(ctx, loss.Damage{Action: fmt.Sprintf("query %q", p.Name), Losses: missing}); err != nil {
+		return v, err
+	}
 	if problems := c.newNames(ctx).CheckLateRows(ctx, p); len(problems) > 0 {
 		return v, problems.Fault()
 	}
@@ -207,6 +223,14 @@ func (c *compiler) requireLiveFrom(ctx context.Context, used bool) error {
 		return nil
 	}
 	return c.require(ctx, feature.Changes)
+}
+
+// requireMeanings returns an error if a node of the cluster may not understand the spec of p.
+func (c *compiler) requireMeanings(ctx context.Context, p *plan.Plan) error {
+	if !p.NeedsMeanings() {
+		return nil
+	}
+	return c.require(ctx, feature.Meanings)
 }
 
 // revalidate recompiles the spec in body inside a catalogue transaction. The transaction then conflicts with concurrent

@@ -160,6 +160,9 @@ func (s *Service) edit(ctx context.Context, q *catalogue.Query, e *editedEntry, 
 	if err := s.compiler.requireLiveFrom(ctx, next.HasLiveFrom()); err != nil {
 		return err
 	}
+	if err := s.compiler.requireMeanings(ctx, next); err != nil {
+		return err
+	}
 	changes := compare(next)
 	if saved.Rows.DeadLettered > 0 {
 		changes.NoteDeadLetters()

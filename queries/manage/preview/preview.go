@@ -130,7 +130,10 @@ func (pv *Previewer) attempt(ctx context.Context, draft spec.Draft, records, lim
 	if err != nil {
 		return Result{}, err
 	}
-	mistakes := pv.specWarnings(ctx, names, compiled)
+	mistakes, err := pv.checkRecords(ctx, names, compiled)
+	if err != nil {
+		return Result{}, err
+	}
 	bounded := boundedPlan(compiled)
 	bounded.PairsOnArrival = false // joins that wait for the watermark emit rows in a deterministic order
 	var gaps []string
@@ -187,11 +190,14 @@ func (pv *Previewer) withMemoryLimits(ctx context.Context, c engine.Config) engi
 	return c
 }
 
-// specWarnings returns warnings about likely errors in a spec, some of which it finds by sampling the input records.
-func (pv *Previewer) specWarnings(ctx context.Context, names plan.Names, compiled *plan.Plan) spec.Warnings {
+// checkRecords refuses a spec that a sample of its records contradicts, and otherwise returns its warnings.
+func (pv *Previewer) checkRecords(ctx context.Context, names plan.Names, compiled *plan.Plan) (spec.Warnings, error) {
 	defer sample.Release(ctx)
 	names.Records = pv.topics
-	return slices.Concat(compiled.Notices, names.NoticeMistakes(ctx, compiled))
+	if problems := names.Mistakes(ctx, compiled); problems != nil {
+		return nil, problems.Fault()
+	}
+	return slices.Concat(compiled.Notices, names.NoticeRecords(ctx, compiled)), nil
 }
 
 // CompileRun returns a plan that runs a spec once over all records, and warnings about likely mistakes. Unlike the spec
@@ -215,7 +221,10 @@ func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, s
 			}
 		}
 	}
-	warnings := pv.specWarnings(ctx, names, compiled)
+	warnings, err := pv.checkRecords(ctx, names, compiled)
+	if err != nil {
+		return nil, nil, err
+	}
 	if slices.ContainsFunc(compiled.Sources, func(s plan.Source) bool { return s.Start.Kind != spec.StartEarliest }) {
 		warnings = append(warnings,
 			`"start" is ignored, because a run reads all records; a "filter" can leave out older ones`)

@@ -10,11 +10,39 @@ import (
 	"leat/codecs/debezium"
 	"leat/queries/expr"
 	"leat/queries/spec"
+	"leat/queries/spec/lower"
 )
+
+// misreadFields describes the expressions that a sample shows to misread a field, or to miss it.
+func (s *Source) misreadFields(sample sampler) (mistakes []string) {
+	for _, f := range s.checkAmbiguities(sample) {
+		if f.certain {
+			mistakes = append(mistakes, f.text)
+		}
+	}
+	return mistakes
+}
 
 // noticeNames warns if an expression seems to mean a field of the source but does not read it, and if the query reads
 // fields that its records do not have.
 func (s *Source) noticeNames(sample sampler) (warnings spec.Warnings) {
+	for _, f := range s.checkAmbiguities(sample) {
+		warnings = append(warnings, f.text)
+	}
+	missing, none := s.noticeMissing(sample)
+	if none != "" && len(warnings)+len(missing) == 0 {
+		missing = append(missing, none)
+	}
+	return append(warnings, missing...)
+}
+
+// finding is what a sample shows about an ambiguity.
+type finding struct {
+	text    string
+	certain bool // it is a mistake
+}
+
+func (s *Source) checkAmbiguities(sample sampler) (found []finding) {
 	var paths []codecs.Path
 	for _, d := range s.Ambiguities {
 		paths = append(paths, d.InRecord)
@@ -26,86 +54,97 @@ func (s *Source) noticeNames(sample sampler) (warnings spec.Warnings) {
 				return true
 			}
 		}
-		for row := 0; columns != nil && row < columns.Rows; row++ {
-			if columns.Cols[column].Kinds[row] != codecs.Missing {
-				return true
-			}
-		}
-		return false
+		return columns != nil && !allMissing(&columns.Cols[column])
 	}
-	topic := s.Topic
 	for k, d := range s.Ambiguities {
+		var f finding
 		switch there := has(k); {
 		case d.Milliseconds, d.Time != "", d.Compared != 0:
-			adapts := d.Adapts || s.Options != nil
-			if columns == nil || adapts && isConverted(&columns.Cols[k]) {
-				break
-			}
-			check := misreadTime
-			if d.Compared != 0 {
-				check = misreadKind
-			}
-			if text := check(d.Ambiguity, &columns.Cols[k], columns.Rows, topic); text != "" {
-				warnings = append(warnings, text)
+			if columns != nil && !((d.Adapts || s.Options != nil) && isConverted(&columns.Cols[k])) {
+				f = s.checkUse(d, &columns.Cols[k], columns.Rows)
 			}
 		case d.Constant:
-			text := d.Text
 			if !there && columns != nil {
-				warnings = append(warnings, fmt.Sprintf("%s is read as a field name, but the sampled records of topic %q "+
-					"have no such field; for a text, write '%s'", text, topic, text))
+				f.text = fmt.Sprintf("%s is read as a field name, but the sampled records of topic %q have no such field; "+
+					"for a text, write '%[1]s'", d.Text, s.Topic)
 			}
 		case there && d.Hidden:
-			text := fmt.Sprintf("%s is %s, and hides the field of that name in the records of topic %q: rename the value",
-				d.Text, d.Meaning, topic)
-			if !slices.Contains(warnings, text) {
-				warnings = append(warnings, text)
-			}
+			f.text = fmt.Sprintf("%s is %s, and hides the field of that name in the records of topic %q: rename the value",
+				d.Text, d.Meaning, s.Topic)
 		case there:
-			warnings = append(warnings,
-				fmt.Sprintf("%s is %s in an expression, but the records of topic %q have a field of that name: to read it, "+
-					"write %s",
-					d.Text, d.Meaning, topic, expr.FieldText(d.Field)))
+			f.text = fmt.Sprintf("%s is %s in an expression, but the records of topic %q have a field of that name: to "+
+				"read it, write %s", d.Text, d.Meaning, s.Topic, expr.FieldText(d.Field))
+			if f.certain = d.Arithmetic; f.certain {
+				f.text += "; to compute, put spaces around the operator"
+			}
+		}
+		if f.text != "" && !slices.Contains(found, f) {
+			found = append(found, f)
 		}
 	}
-	missing, none := s.noticeMissing(sample)
-	if none != "" && len(warnings)+len(missing) == 0 {
-		missing = append(missing, none)
-	}
-	return append(warnings, missing...)
+	return found
 }
 
-// misreadTime returns a warning if the times in a column have another form than an expression assumes, otherwise "".
+// checkUse compares the values in a column with what an expression takes them for.
+func (s *Source) checkUse(d lower.Ambiguity, column *codecs.Column, rows int) finding {
+	switch {
+	case d.Milliseconds:
+		return misreadUnit(d.Ambiguity, misread(column, rows, codecs.UnstatedUnit), s.Topic)
+	case d.Time != "":
+		return finding{misreadTime(d.Ambiguity, column, rows, s.Topic), !s.Converts} // a declared text may be meant
+	}
+	// A query that compares a field with several kinds of values is prepared for records of each.
+	expectsOthers := slices.ContainsFunc(s.Ambiguities, func(other lower.Ambiguity) bool {
+		return other.InRecord.Equal(d.InRecord) && other.Compared != 0 && other.Compared != d.Compared
+	})
+	f := misreadKind(d.Ambiguity, column, rows, s.Topic)
+	f.certain = f.certain && !expectsOthers
+	return f
+}
+
+// misreadUnit describes a function that reads milliseconds from a field whose numbers seem to have a unit.
+func misreadUnit(d expr.Ambiguity, unit codecs.TimeUnit, topic string) finding {
+	if unit == codecs.UnstatedUnit {
+		return finding{}
+	}
+	field := expr.FieldText(d.Field)
+	text := fmt.Sprintf("%s reads milliseconds since 1970, but %s seems to be %s in the records of topic %q", d.Text,
+		field, unit, topic)
+	if unit == codecs.Seconds {
+		text += fmt.Sprintf("; int(%s) * 1000 converts it to milliseconds", field)
+	} else if conversion := unit.Conversion(field); conversion != "" {
+		text += "; " + conversion + " converts it to milliseconds"
+	}
+	return finding{text + fmt.Sprintf("; if it is milliseconds, write int(%s)", field), isCertain(unit)}
+}
+
+// misreadTime describes a comparison of a time with a day, or of times in two notations that are not both ISO 8601. It
+// returns "" for others.
 func misreadTime(d expr.Ambiguity, column *codecs.Column, rows int, topic string) string {
 	field := expr.FieldText(d.Field)
-	if d.Milliseconds {
-		unit := misread(column, rows, codecs.UnstatedUnit)
-		if unit == codecs.UnstatedUnit {
-			return ""
-		}
-		text := fmt.Sprintf("%s reads milliseconds since 1970, but %s seems to be %s in the records of topic %q", d.Text,
-			field, unit, topic)
-		if unit == codecs.Seconds {
-			text += fmt.Sprintf("; int(%s) * 1000 converts it to milliseconds", field)
-		} else if conversion := unit.Conversion(field); conversion != "" {
-			text += "; " + conversion + " converts it to milliseconds"
-		}
-		return text
-	}
+	_, isISO := expr.TimeRank(codecs.StringValue(d.Time))
+	isISO = isISO && d.ByTime
 	for row := range rows {
 		v := column.Value(row)
-		if v.Kind != codecs.String || sameNotation(d.Time, v.Str, d.Equal) {
+		_, both := expr.TimeRank(v)
+		if both && d.Equal && len(d.Time) == len(time.DateOnly) && len(v.Str) > len(d.Time) {
+			return fmt.Sprintf("%s compares with midnight, and topic %q has times like %q: compare date(%s), or write "+
+				`"%sT00:00"`, d.Text, topic, v.Clone().Str, field, d.Time)
+		}
+		if isISO && both || v.Kind != codecs.String || sameNotation(d.Time, v.Str, d.Equal) {
 			continue
 		}
 		if _, err := (codecs.Instants{Zone: time.UTC}).Text(v.Str); err == nil {
-			return fmt.Sprintf("%s compares texts, and topic %q has times like %q: use that format, or compare epoch_ms(%s)",
-				d.Text, topic, v.Clone().Str, field)
+			return fmt.Sprintf("%s compares texts, and topic %q has times like %q: compare epoch_ms(%s) with epoch_ms of "+
+				"the other time, or string(%[4]s) with a text", d.Text, topic, v.Clone().Str, field)
 		}
 	}
 	return ""
 }
 
-// misreadKind warns of a field that is compared with values of a kind that it never has, "" if it has it.
-func misreadKind(d expr.Ambiguity, column *codecs.Column, rows int, topic string) string {
+// misreadKind describes a field that is compared with values of a kind that it never has. It is a mistake if numbers
+// meet numbers in text. Other values may be bad records.
+func misreadKind(d expr.Ambiguity, column *codecs.Column, rows int, topic string) (f finding) {
 	var seen codecs.KindSet
 	numbers := true // in text
 	for row := range rows {
@@ -121,14 +160,17 @@ func misreadKind(d expr.Ambiguity, column *codecs.Column, rows int, topic string
 		equal |= expr.KindNumber // an int can equal a float
 	}
 	if equal == 0 || !kinds.Excludes(equal) {
-		return ""
+		return f
 	}
-	text := fmt.Sprintf("%s compares with %s, but %s is %s in the sampled records of topic %q",
+	f.text = fmt.Sprintf("%s compares with %s, but %s is %s in the sampled records of topic %q",
 		d.Text, d.Compared, field, kinds, topic)
-	if numbers && number && kinds == expr.KindText {
-		text += fmt.Sprintf("; write the number in quotes, or compare float(%s)", field)
+	switch {
+	case numbers && number && kinds == expr.KindText:
+		return finding{f.text + fmt.Sprintf("; write the number in quotes, or compare float(%s)", field), true}
+	case equal == expr.KindText && kinds&^expr.KindNumber == 0:
+		return finding{f.text + fmt.Sprintf("; write a number without quotes, or compare string(%s)", field), true}
 	}
-	return text
+	return f
 }
 
 // sameNotation reports whether two times in text sort in the same way as strings or, if whole is set, whether equal

@@ -210,9 +210,8 @@ func meantInChange(path codecs.Path, names []string) string {
 // noticeUntyped warns if changes without a schema have a number that is probably a time in another unit than
 // milliseconds: if the query reads it as a time, or writes it out and it looks like one.
 func (s *Source) noticeUntyped(newest changes) (warnings spec.Warnings) {
-	hasUnit := s.Unit != codecs.UnstatedUnit || s.Table != nil && s.Table.Option("event_time_unit") != ""
 	for k, path := range s.Paths {
-		isTime := k == s.EventTime && !hasUnit ||
+		isTime := k == s.EventTime && !s.statesUnit() ||
 			slices.ContainsFunc(s.Ambiguities, func(a lower.Ambiguity) bool { return a.Milliseconds && a.InRecord.Equal(path) })
 		isWritten := slices.ContainsFunc(s.Copied, path.Equal)
 		at := slices.IndexFunc(newest.rows, func(row int) bool { return newest.columns.Cols[1+k].Kinds[row] == codecs.Int })

@@ -15,6 +15,8 @@ import (
 type TableGap struct {
 	Cause, Remedy string
 	DropsAll      bool // the join drops all left rows that were looked at
+	// Undated means that the table has no event times, and that its append times match none of those rows.
+	Undated bool
 }
 
 // String returns the gap as a warning.
@@ -83,6 +85,7 @@ func (t *SideTimes) Gap(left *SideTimes, ttl int64, isNew bool) (g TableGap, fou
 	if !g.DropsAll && !some || !t.complete && !isNew { // a running query may have read the records that are gone
 		return g, false
 	}
+	g.Undated = g.DropsAll && appended && !left.source.Appended
 	since := "its event time"
 	if appended {
 		since = "the time when it was appended"

@@ -1,6 +1,6 @@
 // Package sample looks at some records of the topics that a query reads. They may show that its spec does not mean what
-// its author intends. That only causes warnings, because later records may be different. The exception is a misspelt
-// mask, which would expose values.
+// its author intends. If they contradict it, a new or changed query is refused, and the error names a spelling that is
+// accepted whatever the records are. If later records may fit, as with an optional field, there is only a warning.
 //
 // Package plan says what a query expects of its records. This package knows nothing else about the query.
 package sample
@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"leat/codecs"
@@ -39,6 +40,10 @@ type Source struct {
 	Needs       []Need
 	Members     []string // of the output rows, if these are whole records of a known type
 
+	Converts      bool // its times are compared by their types
+	WaitsForTimes bool // the event times decide which rows the query emits
+	MergesTypes   bool // the query aggregates or joins Avro or Protobuf records, and ignores their types
+
 	// Decode decodes fields from records. It returns nil if there is nothing to decode, or a schema is missing.
 	Decode func(ctx context.Context, paths []codecs.Path, records [][]byte) *codecs.Columns
 	// Converter returns a decoder for records with an envelope that converts their values, even if Options is nil.
@@ -65,21 +70,75 @@ func (s *Source) sampler(ctx context.Context, records func(topic string) [][]byt
 	}
 }
 
-// Mistakes returns the warnings about a new query that follow from the last records of the source.
-func (s *Source) Mistakes(ctx context.Context, r Reader) spec.Warnings {
+// Mistakes describes how some records of the source contradict the query.
+func (s *Source) Mistakes(ctx context.Context, records func(topic string) [][]byte) []string {
+	sample := s.sampler(ctx, records)
+	mistakes := s.misreadFields(sample)
+	if s.WaitsForTimes && !s.statesUnit() {
+		if unit := s.misreadTimes(sample); isCertain(unit) {
+			mistakes = append(mistakes, MisreadTimes(s.Query, s.Topic, s.Unit, unit))
+		}
+	}
+	if text := s.mixedTypes(sample); text != "" {
+		mistakes = append(mistakes, text)
+	}
+	return mistakes
+}
+
+// Warnings returns the warnings about a new query that follow from the last records of the source.
+func (s *Source) Warnings(ctx context.Context, r Reader) spec.Warnings {
 	sample := s.sampler(ctx, r.Last)
 	warnings := slices.Concat(s.noticeNames(sample), s.noticeNeeds(sample), s.noticeHeader(r))
 	if s.Format != nil {
 		warnings = append(warnings, NoticeGUIDs(s.Topic, r.Outer(s.Topic))...)
 	}
-	if at := s.EventTime; at >= 0 && at < len(s.Paths) {
-		if columns := sample(s.Paths[at : at+1]); columns != nil {
-			if unit := misread(&columns.Cols[0], columns.Rows, s.Unit); unit != codecs.UnstatedUnit {
-				warnings = append(warnings, MisreadTimes(s.Query, s.Topic, s.Unit, unit))
-			}
-		}
+	if unit := s.misreadTimes(sample); unit != codecs.UnstatedUnit {
+		warnings = append(warnings, MisreadTimes(s.Query, s.Topic, s.Unit, unit))
 	}
 	return warnings
+}
+
+// statesUnit reports whether the source or its table names the unit of the event times.
+func (s *Source) statesUnit() bool {
+	return s.Unit != codecs.UnstatedUnit || s.Table != nil && s.Table.Option("event_time_unit") != ""
+}
+
+// misreadTimes returns misread for the event times.
+func (s *Source) misreadTimes(sample sampler) codecs.TimeUnit {
+	if at := s.EventTime; at >= 0 && at < len(s.Paths) {
+		if columns := sample(s.Paths[at : at+1]); columns != nil {
+			return misread(&columns.Cols[0], columns.Rows, s.Unit)
+		}
+	}
+	return codecs.UnstatedUnit
+}
+
+// isCertain reports whether a result of misread shows a mistake. A count of days may as well be the milliseconds since
+// the start of a recording.
+func isCertain(unit codecs.TimeUnit) bool { return unit != codecs.UnstatedUnit && !unit.CountsDays() }
+
+// mixedTypes describes the record types in a sample if there are several, and the query does not tell them apart.
+func (s *Source) mixedTypes(sample sampler) string {
+	if !s.MergesTypes {
+		return ""
+	}
+	var names []string
+	columns := sample([]codecs.Path{codecs.RecordType})
+	for row := 0; columns != nil && row < columns.Rows; row++ {
+		if v := columns.Cols[0].Value(row); v.Kind == codecs.String && !slices.Contains(names, v.Str) {
+			names = append(names, v.Str)
+		}
+	}
+	if slices.Sort(names); len(names) < 2 {
+		return ""
+	}
+	option := advice.Set("message", names[0])
+	one, all := "add "+s.Query.Spell(option)+" to "+s.Query.Source(s.Topic), `the "filter" of that source`
+	if s.Query.IsSQL {
+		one, all = s.Query.AddToSource(s.Topic, option), "WHERE"
+	}
+	return fmt.Sprintf("topic %q has records of the types %s, which the query would mix: for one of them, %s; for "+
+		"several, write record_type() in ('%s') in %s", s.Topic, ShortList(names), one, strings.Join(names, "', '"), all)
 }
 
 // Names returns the warnings about names that the query expects and the given records do not have.
@@ -146,10 +205,18 @@ func MisreadTimes(query advice.Subject, topic string, as, seems codecs.TimeUnit)
 			return misreadDays(query, tables[i], as, seems)
 		}
 	}
+	asIs := ""
+	if as == codecs.UnstatedUnit {
+		ms := advice.Set("event_time_unit", "ms")
+		asIs = "; if they are milliseconds, state " + query.Spell(ms)
+		if query.IsSQL {
+			asIs = "; if they are milliseconds, run " + query.OnTable(topic, ms, query.Spell(ms))
+		}
+	}
 	if seems == codecs.Dates {
 		return fmt.Sprintf("each event time of topic %q may be a date, like 20240305, and is read as %s since 1970: write "+
 			`dates like 2024-03-05, or convert a field x with "event_time": %q, with HHmmss in the format for a `+
-			`time of day, and give the source a "time_zone"`, topic, as, seems.Conversion("x"))
+			`time of day, and give the source a "time_zone"%s`, topic, as, seems.Conversion("x"), asIs)
 	}
 	if seems.CountsDays() {
 		return fmt.Sprintf(`the event times of topic %q are read as %s since 1970, so they are all on 1970-01-01, and may `+
@@ -157,8 +224,8 @@ func MisreadTimes(query advice.Subject, topic string, as, seems codecs.TimeUnit)
 			`says that they are milliseconds`, topic, as, seems, seems.Conversion("x"))
 	}
 	unit := advice.Set("event_time_unit", seems.Name())
-	return fmt.Sprintf("the event times of topic %q are read as %s since 1970 and seem to be %s: %s reads them so",
-		topic, as, seems, query.OnTable(topic, unit, query.Spell(unit)+" in "+query.Source(topic)))
+	return fmt.Sprintf("the event times of topic %q are read as %s since 1970 and seem to be %s: %s reads them so%s",
+		topic, as, seems, query.OnTable(topic, unit, query.Spell(unit)+" in "+query.Source(topic)), asIs)
 }
 
 // sqlConversions has the expressions that convert a numeric column to a time, for the units that no option names.
@@ -173,8 +240,9 @@ var sqlConversions = map[codecs.TimeUnit]string{
 func misreadDays(query advice.Subject, table *sqltable.Definition, as, seems codecs.TimeUnit) string {
 	name := table.TimeColumn().Name
 	number, converted := scalar.QuoteName(name), scalar.QuoteName(name+"_utc")
-	return fmt.Sprintf("the event times of topic %q are read as %s since 1970 and may be %s: to convert them, drop the view "+
-		"%q, run ALTER TABLE %s ALTER %s TYPE numeric, ADD %s timestamptz GENERATED ALWAYS AS (%s), SET (%s), and use %[7]s "+
-		"in the new view", table.Topic, as, seems, query.Name, sqltable.QuoteTable(table.Name), number, converted,
+	return fmt.Sprintf("the event times of topic %q are read as %s since 1970 and may be %s: to convert them, drop "+
+		"the view %q if it exists, run ALTER TABLE %s ALTER %s TYPE numeric, ADD %s timestamptz GENERATED ALWAYS AS (%s), "+
+		"SET (%s), and use %[7]s in the new view",
+		table.Topic, as, seems, query.Name, sqltable.QuoteTable(table.Name), number, converted,
 		fmt.Sprintf(sqlConversions[seems], number), query.Spell(advice.Set("event_time", name+"_utc")))
 }

@@ -17,11 +17,11 @@ type Values struct {
 	Sources []*Source // nil for one that reads stages, which have no records to look at
 }
 
-// Notice returns warnings about the kinds of the values in some records of each topic. With isNew, it also warns about
-// what is suspect without any records. settled is true if further records cannot lead to another warning.
-func (v *Values) Notice(
-	ctx context.Context, records func(topic string) [][]byte, isNew bool,
-) (warnings spec.Warnings, settled bool) {
+// Check compares the query with the kinds of the values in some records of each topic. settled is true if further
+// records cannot lead to another mistake.
+func (v *Values) Check(
+	ctx context.Context, records func(topic string) [][]byte,
+) (mistakes []spec.Mistake, settled bool) {
 	samples := map[string][][]byte{}
 	seen := func(f lower.Field) expr.Kinds {
 		s := v.Sources[f.Source]
@@ -41,14 +41,14 @@ func (v *Values) Notice(
 		return expr.KindsOf(kinds)
 	}
 	keys, keysSettled := noticeComparisons(v.Keys, seen)
-	calls, callsSettled := v.noticeArrayCalls(seen, isNew)
+	calls, callsSettled := v.noticeArrayCalls(seen)
 	equal, equalSettled := noticeComparisons(v.Equalities, seen)
 	return slices.Concat(keys, calls, equal), keysSettled && callsSettled && equalSettled
 }
 
 func noticeComparisons(
 	list []lower.Comparison, seen func(lower.Field) expr.Kinds,
-) (warnings spec.Warnings, settled bool) {
+) (mistakes []spec.Mistake, settled bool) {
 	settled = true
 	for _, c := range list {
 		for side, f := range c.Fields {
@@ -61,17 +61,14 @@ func noticeComparisons(
 			continue
 		}
 		if text := c.Warning(c.Kinds); text != "" {
-			warnings = append(warnings, text)
+			mistakes = append(mistakes, spec.Mistake{At: c.At, Text: text})
 		}
 	}
-	return warnings, settled
+	return mistakes, settled
 }
 
-// noticeArrayCalls warns about calls whose arguments are no arrays in sampled records. With unseen, it also warns about
-// nested ones of which the records tell nothing. settled is true if further records cannot lead to another warning.
-func (v *Values) noticeArrayCalls(
-	seen func(lower.Field) expr.Kinds, unseen bool,
-) (warnings spec.Warnings, settled bool) {
+// noticeArrayCalls finds the calls whose arguments are no arrays in sampled records.
+func (v *Values) noticeArrayCalls(seen func(lower.Field) expr.Kinds) (mistakes []spec.Mistake, settled bool) {
 	settled = true
 	for _, call := range v.ArrayCalls {
 		var kinds expr.Kinds
@@ -82,22 +79,18 @@ func (v *Values) noticeArrayCalls(
 			continue
 		}
 		settled = false
-		text := call.Text + " is not an aggregate here, but a function of an array, so "
-		switch {
-		case kinds != 0:
-			text += fmt.Sprintf("rows fail: its argument is %s in the sampled records", kinds)
-		case unseen && call.Nested:
-			text += "rows fail if its argument is a number"
-		default:
+		if kinds == 0 {
 			continue
 		}
+		text := fmt.Sprintf("%s is not an aggregate here, but a function of an array, and its argument is %s in the "+
+			"sampled records", call.Text, kinds)
 		if call.Nested {
 			text += `; aggregates cannot be nested: make the inner one a stage in "with", and aggregate its rows ` +
 				`with "source": {"query": NAME}`
 		} else {
 			text += "; put the aggregate in " + expr.AggregatePlace(call.OfPattern)
 		}
-		warnings = append(warnings, text)
+		mistakes = append(mistakes, spec.Mistake{At: call.At, Text: text})
 	}
-	return warnings, settled
+	return mistakes, settled
 }

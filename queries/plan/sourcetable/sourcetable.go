@@ -26,6 +26,11 @@ func Describe(topic string, t *store.Table) *spec.SourceTable {
 	for _, f := range row.Fields {
 		d.UserTypes[f.Name].Annotate(f.Type)
 	}
+	for _, c := range t.Columns {
+		if c.Family == store.FamilyCitext && !c.Array {
+			d.Caseless = append(d.Caseless, c.Name)
+		}
+	}
 	for _, c := range t.LabelChanges {
 		d.LabelChanges = append(d.LabelChanges, spec.LabelChange(c))
 	}

@@ -32,6 +32,7 @@ func (b *binder) held(by []spec.Field, withinMs int64) relation.Held {
 	h := relation.Held{WithinMs: withinMs}
 	for i := range by {
 		h.By = append(h.By, b.field(b.rows, &by[i]))
+		b.noteSpellings(by[i].At, false, h.By[i].Expr)
 	}
 	return h
 }

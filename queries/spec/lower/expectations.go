@@ -3,6 +3,7 @@ package lower
 import (
 	"leat/codecs"
 	"leat/queries/expr"
+	"leat/queries/spec"
 )
 
 // Expected lists what one stage expects of the kinds of values. Package sample compares it with records.
@@ -10,6 +11,15 @@ type Expected struct {
 	Keys       []Comparison
 	ArrayCalls []ArrayCall
 	Equalities []Comparison
+	Spellings  []Spelling
+}
+
+// Spelling has fields whose values are compared with each other as they are written. That is wrong if a value has two
+// spellings in a key, or if times that are not in ISO 8601 are sorted.
+type Spelling struct {
+	At      *spec.Node
+	Fields  []Field
+	Ordered bool // the values are sorted; otherwise they are keys
 }
 
 // Field is a field in the records of a source.
@@ -26,6 +36,7 @@ type Ambiguity struct {
 
 // Comparison is a test for equality in a join.
 type Comparison struct {
+	At     *spec.Node
 	Kinds  [2]expr.Kinds // of its sides, as far as the spec and the schemas say; see ComparableKinds
 	Fields [2]*Field     // by side: the field that tells more; nil if there is none
 	// Warning describes the comparison if its sides have these kinds, which are never equal. It may return "".
@@ -34,6 +45,7 @@ type Comparison struct {
 
 // ArrayCall is an expr.AggregateLike with the fields that its argument comes from.
 type ArrayCall struct {
+	At     *spec.Node
 	Text   string
 	Fields []Field
 	Nested bool // it is in the argument of an aggregate, or takes the result of one

@@ -47,10 +47,10 @@ func (b *binder) noteAmbiguities(rows *relation.Node, found []expr.Ambiguity) {
 // noteArrayCalls records the calls in an expression that look like aggregates. An aggregate inside another one is
 // refused, except for sum(x): that is also the function that adds up an array. So avg(sum(amount)) is valid, and each
 // row fails unless amount is an array. Without a schema only records can tell.
-func (b *binder) noteArrayCalls(rows *relation.Node, e *expr.Expr, inAggregate bool) {
+func (b *binder) noteArrayCalls(rows *relation.Node, n *spec.Node, e *expr.Expr, inAggregate bool) {
 	calls := &b.stage.Expected.ArrayCalls
 	for _, found := range e.AggregateLikes() {
-		call := ArrayCall{Text: found.Text, Nested: inAggregate || rows.Grouped, OfPattern: b.stage.HasPattern()}
+		call := ArrayCall{At: n, Text: found.Text, Nested: inAggregate || rows.Grouped, OfPattern: b.stage.HasPattern()}
 		for _, path := range found.Fields {
 			if f, ok := b.inRecord(ungrouped(rows), origin(rows, path)); ok && !expr.IsMeta(f.Path) {
 				call.Fields = append(call.Fields, f)
@@ -72,7 +72,34 @@ func origin(rows *relation.Node, path codecs.Path) codecs.Path {
 	return path
 }
 
-// comparePair warns about a pair in "on" whose values can never be equal. If the types do not tell, it records the
+// noteSpellings records the fields among some values that are compared with each other.
+func (b *binder) noteSpellings(n *spec.Node, ordered bool, values ...relation.Expr) {
+	s := Spelling{At: n, Ordered: ordered}
+	for _, e := range values {
+		id, _ := e.Column()
+		f, ok := b.recordField(id)
+		if ok && !expr.IsMeta(f.Path) && (e.Tree.MayBeTimeText() || e.Tree.Kinds()&expr.KindOther != 0) {
+			s.Fields = append(s.Fields, f)
+		}
+	}
+	if list := &b.stage.Expected.Spellings; s.Fields != nil && len(*list) < maxExpected {
+		*list = append(*list, s)
+	}
+}
+
+// sorts notes that the current rows are sorted by e, which may be nil. It reports whether e may be a time in text.
+func (b *binder) sorts(n *spec.Node, e *expr.Expr) bool {
+	if !e.MayBeTimeText() {
+		return false
+	}
+	if path := e.Field(); len(path.Steps()) > 0 {
+		read, _ := b.rows.Read(path) // e has read it without an error
+		b.noteSpellings(n, true, read)
+	}
+	return true
+}
+
+// comparePair refuses a pair in "on" whose values can never be equal. If the types do not tell, it records the
 // pair. source is that of the right side, whose name is as.
 func (b *binder) comparePair(source int, as string, pair [2]spec.Field, values [2]relation.Output) {
 	var trees [2]*expr.Expr
@@ -84,7 +111,7 @@ func (b *binder) comparePair(source int, as string, pair [2]spec.Field, values [
 	if source == 1 {
 		names[0] = relation.SideText("left", names[0], pair[0].Expr != "")
 	}
-	c := Comparison{Warning: func(kinds [2]expr.Kinds) string {
+	c := Comparison{At: pair[0].At, Warning: func(kinds [2]expr.Kinds) string {
 		return keyWarning(pair, names, kinds, " in the sampled records")
 	}}
 	for side, key := range keys {
@@ -95,8 +122,9 @@ func (b *binder) comparePair(source int, as string, pair [2]spec.Field, values [
 		c.Kinds[side] = ComparableKinds(key.Kinds())
 	}
 	if NeverEqual(c.Kinds) {
-		b.stage.Unequal = append(b.stage.Unequal, keyWarning(pair, names, c.Kinds, ""))
-	} else if areTimes || !b.warnUnlikeKeys(keys[0], keys[1]) {
+		b.mistake(spec.Mistake{At: c.At, Text: keyWarning(pair, names, c.Kinds, ""), Stops: true})
+	} else if areTimes || !b.refuseUnlikeKeys(c.At, keys[0], keys[1]) {
+		b.noteSpellings(c.At, false, values[0].Expr, values[1].Expr)
 		b.stage.Expected.Keys = append(b.stage.Expected.Keys, c)
 	}
 }
@@ -120,12 +148,12 @@ func keyWarning(pair [2]spec.Field, names [2]string, kinds [2]expr.Kinds, where 
 }
 
 // noteEqualities records the comparisons in a condition of a join, because they match rows as "on" does.
-func (b *binder) noteEqualities(rows *relation.Node, e *expr.Expr) {
+func (b *binder) noteEqualities(rows *relation.Node, n *spec.Node, e *expr.Expr) {
 	if b.stage.Join == nil {
 		return
 	}
 	for _, pair := range e.Equalities() {
-		c := Comparison{Warning: func(kinds [2]expr.Kinds) string {
+		c := Comparison{At: n, Warning: func(kinds [2]expr.Kinds) string {
 			number := slices.Index(kinds[:], expr.KindNumber)
 			if number < 0 || kinds[1-number] != expr.KindText {
 				return ""

@@ -29,9 +29,9 @@ func (b *binder) parse(rows *relation.Node, s expr.Scope, n *spec.Node, text str
 		b.Invalid(n, "%v", err)
 		return nil
 	}
-	b.examine(rows, e)
+	b.examine(rows, n, e)
 	b.noteAmbiguities(rows, expr.Ambiguities(text, e))
-	b.noteArrayCalls(rows, e, false)
+	b.noteArrayCalls(rows, n, e, false)
 	return e
 }
 
@@ -75,9 +75,12 @@ func (b *binder) parseCondition(rows *relation.Node, s expr.Scope, f *spec.Filte
 	return e
 }
 
-// examine looks at an expression that has been parsed, which may be nil. It warns about what is probably a mistake,
+// examine looks at the expression that has been parsed from n, which may be nil. It notes its mistakes and warnings,
 // and tells the sources which fields the expression tests for null.
-func (b *binder) examine(rows *relation.Node, e *expr.Expr) {
+func (b *binder) examine(rows *relation.Node, n *spec.Node, e *expr.Expr) {
+	for _, text := range e.Mistakes() {
+		b.mistake(spec.Mistake{At: n, Text: text})
+	}
 	for _, text := range e.Warnings() {
 		b.noticeOnce(text)
 	}
@@ -91,14 +94,10 @@ func (b *binder) examine(rows *relation.Node, e *expr.Expr) {
 
 // examineCondition is like examine for the expression of a condition.
 func (b *binder) examineCondition(rows *relation.Node, f *spec.Filter, e *expr.Expr) {
-	if e.NeverHolds() && !b.Existing {
-		b.Invalid(f.At, "%s", e.FutileComparisons()[0])
-	}
-	b.examine(rows, e)
+	b.examine(rows, f.At, e)
 	b.noteAmbiguities(rows, expr.Ambiguities(f.Expr, e))
-	b.noteArrayCalls(rows, e, false)
-	b.noteEqualities(rows, e)
-	b.warnPaddedOperands(e)
+	b.noteArrayCalls(rows, f.At, e, false)
+	b.noteEqualities(rows, f.At, e)
 }
 
 // ungrouped returns the rows that some groups are made of. It returns other rows as they are.
@@ -112,5 +111,11 @@ func ungrouped(rows *relation.Node) *relation.Node {
 func (b *binder) noticeOnce(text string) {
 	if !slices.Contains(b.stage.Notices, text) {
 		b.stage.Notices = append(b.stage.Notices, text)
+	}
+}
+
+func (b *binder) mistake(m spec.Mistake) {
+	if !slices.Contains(b.stage.Mistakes, m) {
+		b.stage.Mistakes = append(b.stage.Mistakes, m)
 	}
 }

@@ -71,6 +71,7 @@ func (s *names) take(n *spec.Node, name, what string) {
 // groupKey binds a member of "group_by".
 func (b *binder) groupKey(f *spec.Field, earlier []relation.Output) relation.Output {
 	key := b.field(b.rows, f)
+	b.noteSpellings(f.At, false, key.Expr)
 	if f.Expr == "" && len(f.Path.Steps()) > 0 {
 		key.Path = f.Path
 	}
@@ -93,9 +94,10 @@ func (b *binder) aggregate(a *spec.Aggregate, s expr.Scope, retracts bool) expr.
 	if !ok {
 		return bound
 	}
-	b.noteArrayCalls(b.rows, bound.Arg, true)
-	b.noteArrayCalls(b.rows, bound.By, true)
+	b.noteArrayCalls(b.rows, a.At, bound.Arg, true)
+	b.noteArrayCalls(b.rows, a.At, bound.By, true)
 	bound.AdaptToChanges()
+	bound.ByTime = b.sorts(a.At, bound.Ordered())
 	if err := bound.Check(); err != nil {
 		b.Invalid(a.At, "%v", err)
 	}
@@ -103,9 +105,10 @@ func (b *binder) aggregate(a *spec.Aggregate, s expr.Scope, retracts bool) expr.
 	if retracts && f != nil && !f.FollowsTables() {
 		b.Invalid(a.At, `%s cannot be used on a table, whose rows change: write %s`, bound.Fn, f.Instead)
 	}
-	if notice := bound.Notice(); notice != "" {
-		b.stage.Notices = append(b.stage.Notices, notice)
+	if text := bound.Mistake(); text != "" {
+		b.mistake(spec.Mistake{At: a.At, Text: text, Stops: true})
 	}
+	b.stage.QuotesPercent = b.stage.QuotesPercent || bound.HasQuotedPercent()
 	return bound
 }
 
@@ -118,11 +121,11 @@ func (b *binder) arguments(a *spec.Aggregate, s expr.Scope) (bound expr.Aggregat
 			b.Invalid(a.At, "%v", err)
 			return expr.Aggregate{Fn: bound.Fn}, false
 		}
-		b.examine(b.rows, bound.Arg)
-		b.examine(b.rows, bound.By)
+		b.examine(b.rows, a.At, bound.Arg)
+		b.examine(b.rows, a.At, bound.By)
 		return bound, b.AggregateName(a.At, bound.Fn)
 	}
-	bound = expr.Aggregate{Fn: a.Fn, Param: a.Param, Separator: a.Separator}
+	bound = expr.Aggregate{Fn: a.Fn, Param: a.Param, Separator: a.Separator, Constant: a.Constant}
 	if a.Filter != nil {
 		bound.Filter = b.parseCondition(b.rows, s, a.Filter, "a filter")
 	}

@@ -92,8 +92,9 @@ func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Jo
 		}
 		b.decodeKeys(sides, pair, &values)
 		values[0].Expr.Tree, values[1].Expr.Tree = expr.ComparableBytes(values[0].Expr.Tree, values[1].Expr.Tree)
-		op.On = append(op.On, values)
 		b.comparePair(source, j.As, pair, values)
+		collate(&op, &values)
+		op.On = append(op.On, values)
 	}
 	if !b.stage.omitsPresent(source, j) {
 		present := relation.NewHidden(relation.Present)
@@ -101,6 +102,24 @@ func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Jo
 		op.Present = new(present.In(j.As))
 	}
 	return op
+}
+
+// collate makes a pair of a join compare the texts of tables by their types.
+func collate(op *relation.Join, pair *[2]relation.Output) {
+	caseless := pair[0].Expr.Tree.IsCaseless() || pair[1].Expr.Tree.IsCaseless()
+	left, right := expr.CollatedKeys(pair[0].Expr.Tree, pair[1].Expr.Tree)
+	if left == pair[0].Expr.Tree {
+		return
+	}
+	for side, key := range [2]*expr.Expr{left, right} {
+		o := &pair[side]
+		if o.Expr.Tree, o.Plain = key, false; caseless {
+			if pair[side].Expr.Tree.Type().Caseless {
+				op.Citext[side] = append(op.Citext[side], o.ID)
+			}
+			o.ID = relation.ColumnID{}
+		}
+	}
 }
 
 // omitsPresent reports whether the join with a source has no relation.Join.Present although its keys may be null. A

@@ -29,11 +29,13 @@ type Query struct {
 	// DeclaredTables are the sorted names of the results of CREATE TABLE and CREATE VIEW that the query names.
 	DeclaredTables []string
 	Traits
+	// QuotesPercent means that a percentile of the stage has an argument like "0.5%".
+	QuotesPercent bool
 
-	// The remaining fields are for warnings. They are complete only in a result of WithTypes.
-	Inputs   []*Input      // by source
-	Notices  spec.Warnings // about expressions that have another meaning in other languages
-	Unequal  spec.Warnings // about pairs in "on" that are never equal
+	// The remaining fields are for mistakes and warnings. They are complete only in a result of WithTypes.
+	Inputs   []*Input // by source
+	Mistakes []spec.Mistake
+	Notices  spec.Warnings // about expressions that may be meant differently
 	Expected Expected
 
 	planned   []*relation.Node // the stages of Statement before Rows
@@ -249,6 +251,9 @@ func (l *lowering) stage(s *spec.Query) *Query {
 		}
 	}
 	q := b.stage
+	if m, found := s.ChangeStreamMistake(); found {
+		b.mistake(m)
+	}
 	if q.keyTooBig = len(b.rows.Key) > maxKeyColumns && s.PartOf != "" && !s.Implicit; q.keyTooBig {
 		b.rows.Key = nil
 	}

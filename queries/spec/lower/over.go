@@ -52,7 +52,8 @@ func (b *binder) over(o *spec.Over) {
 		op.Partition = append(op.Partition, b.field(b.rows, &o.Per[i]).Expr)
 	}
 	for _, by := range o.By {
-		op.Order = append(op.Order, relation.SortKey{Expr: b.field(b.rows, &by.Field).Expr, Descending: by.Descending})
+		e := b.field(b.rows, &by.Field).Expr
+		op.Order = append(op.Order, relation.SortKey{Expr: e, Descending: by.Descending, ByTime: b.sorts(by.At, e.Tree)})
 	}
 	frame := o.Frame
 	if b.rows.IsTable() && frame.Unit == relation.FrameRange {
@@ -119,7 +120,7 @@ func (b *binder) overCall(v spec.Select) (call relation.OverCall) {
 	case slices.Contains(known, name):
 		call.Function = name
 		for _, e := range args {
-			b.examine(b.rows, e)
+			b.examine(b.rows, v.At, e)
 			call.Args = append(call.Args, s.Expr(e, v.At))
 		}
 	case expr.AggregateFunction(name) != nil:

@@ -36,7 +36,11 @@ var topKind = kind{
 			At: t.At, Rank: b.rows.Op.(relation.Project).Hide(relation.Rank, nil),
 		}
 		for i := range t.By {
-			op.By = append(op.By, relation.Ordering{Column: b.ranked(&t.By[i].Field), Descending: t.By[i].Descending})
+			by := relation.Ordering{Column: b.ranked(&t.By[i].Field), Descending: t.By[i].Descending, ByTime: true}
+			for _, o := range b.rows.Op.(relation.Project).Outputs {
+				by.ByTime = by.ByTime && (o.ID != by.ID || o.Expr.Tree.MayBeTimeText())
+			}
+			op.By = append(op.By, by)
 		}
 		for i := range t.Per {
 			op.Per = append(op.Per, b.ranked(&t.Per[i]))

@@ -296,6 +296,9 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 		return err
 	}
 	p, err := u.catalogue.Compile(r.Context(), r.query)
+	if err == nil {
+		err = p.CheckStored()
+	}
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-// Package lint warns about valid queries that will probably not do what their authors expect: a watermark that cannot
+// Package lint finds valid queries that will probably not do what their authors expect: a watermark that cannot
 // advance, a table that lacks rows, or records that do not match the spec. Package sample inspects the records for it.
 package lint
 
@@ -36,6 +36,11 @@ type Linter struct {
 	Records output.Reader // if Records is nil, the checks that sample records are skipped
 	Writers Writers       // if Writers is nil, the linter assumes that no query writes to a topic
 	Limited bool          // the query runs once, to the end of its input, with a limit on its state
+
+	// HasRead reports whether an earlier version of the query reads a topic. It may be nil.
+	HasRead func(query, topic string) bool
+	// Aggregates and Joins mean that a stage of the query does so.
+	Aggregates, Joins bool
 
 	Query   *lower.Query // the query, type-checked against the schemas of its topics
 	Row     *codecs.Type // the type of the output rows
@@ -95,7 +100,7 @@ func (l *Linter) PlanWarnings(ctx context.Context, sinkWarnings spec.Warnings) (
 			warnings = append(warnings, sinkWarnings...)
 		}
 		if s.Spec != nil {
-			warnings = slices.Concat(warnings, s.Spec.Unequal, sourceWarnings(s.Spec))
+			warnings = append(warnings, sourceWarnings(s.Spec)...)
 		}
 		if s.Final {
 			warnings = append(warnings, l.idleWarnings(query)...)
@@ -109,7 +114,7 @@ func (l *Linter) PlanWarnings(ctx context.Context, sinkWarnings spec.Warnings) (
 // RecordWarnings returns the warnings about a new plan that require sampling the records of its topics.
 func (l *Linter) RecordWarnings(ctx context.Context) spec.Warnings {
 	if l.Records == nil {
-		return l.CheckNewQuery(ctx)
+		return nil
 	}
 	return slices.Concat(l.CheckNewQuery(ctx), l.MissingRows(), l.delayWarnings(formats.Optional(ctx)))
 }
@@ -157,16 +162,11 @@ func (l *Linter) idleWarnings(query advice.Subject) spec.Warnings {
 	return spec.Warnings{query.OptionName("idle_advance") + " has no effect unless " + all + " have it"}
 }
 
-// unemittedGroupWarnings warns about an aggregation without windows that emits each group only when the group expires,
-// or never.
+// unemittedGroupWarnings warns about an aggregation without windows that emits each group only when the group expires.
 func unemittedGroupWarnings(q *lower.Query) spec.Warnings {
-	const changesToSee = `"emit": "changes" writes the current rows`
-	switch {
-	case !q.Running() || q.Rows.IsTable() || q.Topics()[0].UntilEnd:
+	if !q.Running() || q.Rows.IsTable() || q.Topics()[0].UntilEnd || q.Window.TTLMs == 0 {
 		return nil
-	case q.Window.TTLMs > 0:
-		return spec.Warnings{fmt.Sprintf("a group is written only when it has had no record for %s; %s",
-			spec.FormatDuration(q.Window.TTLMs), changesToSee)}
 	}
-	return spec.Warnings{`without "ttl" no group ends, so no row is written; ` + changesToSee}
+	return spec.Warnings{fmt.Sprintf(`a group is written only when it has had no record for %s; "emit": "changes" `+
+		`writes the current rows`, spec.FormatDuration(q.Window.TTLMs))}
 }

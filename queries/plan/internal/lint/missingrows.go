@@ -1,9 +1,11 @@
 package lint
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
+	"leat/codecs/formats"
 	"leat/internal/howto"
 	"leat/queries/output"
 	"leat/queries/plan/internal/rowformat"
@@ -11,18 +13,43 @@ import (
 	"leat/queries/spec"
 )
 
-// MissingRows warns about each input table that would lack rows if the query started now. A table lacks rows if the
-// oldest records of its topic were deleted, or if the "start" option skips them. Compaction causes no warning about
-// lost rows, because it keeps the latest record of each key and does not move a partition's first offset.
+// MissingRows warns about each input that would lack rows if the query started now. It leaves out the topics for which
+// HasRead holds: an edit keeps their rows, and a new version is checked against the one that it replaces.
 func (l *Linter) MissingRows() (warnings spec.Warnings) {
-	const missing = "so the table lacks the rows that have not changed since"
-	for _, s := range l.Sources {
-		ttl := s.TTLMs
+	for _, s := range l.unread() {
 		if s.Writer != nil {
 			warnings = append(warnings, l.missingResults(s)...)
-			continue
 		}
-		if !s.Table && ttl == 0 {
+	}
+	return slices.Concat(warnings, l.incompleteTables(), l.MissingVersions())
+}
+
+// MissingPartners describes each table for whose missing rows a join of the query would find no partner.
+func (l *Linter) MissingPartners(ctx context.Context) (texts []string) {
+	if !l.Joins {
+		return nil
+	}
+	texts = l.incompleteTables()
+	if len(l.unread()) == len(l.Sources) {
+		gaps := l.tableGaps(formats.Optional(ctx), l.reader(ctx).Outer, true)
+		texts = append(texts, gapWarnings(slices.DeleteFunc(gaps, func(g sample.TableGap) bool { return !g.Undated }))...)
+	}
+	return texts
+}
+
+func (l *Linter) unread() []*Source {
+	return slices.DeleteFunc(slices.Clone(l.Sources), func(s *Source) bool {
+		return l.HasRead != nil && l.HasRead(l.Query.Name, s.Topic)
+	})
+}
+
+// incompleteTables describes the tables whose oldest records were deleted, or are skipped by "start". Compaction loses
+// no rows, because it keeps the latest record of each key and does not move a partition's first offset.
+func (l *Linter) incompleteTables() (warnings spec.Warnings) {
+	const missing = "so the table lacks the rows that have not changed since"
+	for _, s := range l.unread() {
+		ttl := s.TTLMs
+		if s.Writer != nil || !s.Table && ttl == 0 {
 			continue
 		}
 		topic, _ := l.Topics.Topic(s.Topic)
@@ -54,7 +81,7 @@ func (l *Linter) MissingRows() (warnings spec.Warnings) {
 				s.Topic, missing, howto.CompactTopic.For(s.Topic)))
 		}
 	}
-	return append(warnings, l.MissingVersions()...)
+	return warnings
 }
 
 // MissingVersions warns about each table that SQL reads with as_of, if compaction may have removed earlier versions of

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -27,6 +28,9 @@ func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 	s := l.Sources[from.Index].Sampled()
 	s.Query, s.Table = l.Query.Subject(), l.Sources[from.Index].SQLTable
 	s.Ambiguities, s.Copied = q.Inputs[i].Ambiguities, q.Inputs[i].Copied
+	s.Converts = from.Debezium || from.Described != nil || from.Writer != nil
+	s.WaitsForTimes = l.Sources[from.Index].Awaited || l.Query.Timed()
+	s.MergesTypes = (l.Aggregates || l.Joins) && l.Sources[from.Index].IgnoresRecordTypes()
 	// Sink options can refer to output fields by name. If the output fields are known, package sinkbind has checked
 	// those names. Otherwise the query passes on the records of its first source, so look for the fields in that
 	// source.
@@ -61,30 +65,60 @@ func (l *Linter) sampledTopics(q *lower.Query) (list []*sample.Source) {
 	return list
 }
 
-// CheckNewQuery warns about likely mismatches between a new query and the records of its topics. It also warns if the
-// query treats a table's change events as the table's rows. If l.Records is nil, only this second check runs.
+// Mistakes returns the parts of a new query that the given records contradict.
+func (l *Linter) Mistakes(ctx context.Context, records func(topic string) [][]byte) []spec.Mistake {
+	ctx, records = formats.Optional(ctx), keepingLast(records)
+	mistakes, _ := l.checkValueKinds(ctx, records)
+	for _, q := range l.Query.All {
+		mistakes = append(mistakes, l.values(q).CheckSpellings(ctx, records)...)
+		for i := range q.Sources {
+			if s := &q.Sources[i]; s.Writer == nil && slices.Contains(l.Query.Topics(), s) {
+				for _, text := range l.sampled(q, i).Mistakes(ctx, records) {
+					mistakes = append(mistakes, spec.Mistake{At: cmp.Or(l.Query.SQL, s.At), Text: text})
+				}
+			}
+		}
+	}
+	return mistakes
+}
+
+// keepingLast returns a function that reads a topic only once for consecutive calls. The memory of a request has room
+// for one sample.
+func keepingLast(read func(topic string) [][]byte) func(topic string) [][]byte {
+	last, values := "", [][]byte(nil)
+	return func(topic string) [][]byte {
+		if topic != last {
+			last, values = topic, read(topic)
+		}
+		return values
+	}
+}
+
+// MistakesInTopics is Mistakes for the last records of the topics. l.Topics and l.Records must be set.
+func (l *Linter) MistakesInTopics(ctx context.Context) []spec.Mistake {
+	mistakes, q := l.Mistakes(ctx, l.reader(ctx).Last), l.Query
+	readsTopic := func(s *Source) bool { return s.Writer == nil && !s.UntilEnd } // a query may complete
+	if q.HasEndlessGroups() && !q.Rows.IsTable() && !l.Limited && slices.ContainsFunc(l.Sources, readsTopic) {
+		mistakes = append(mistakes, spec.Mistake{At: q.At.Member("emit"),
+			Text: `without "ttl" or "until" no group ends, so no row is ever final: remove "emit" to get their changes`})
+	}
+	return mistakes
+}
+
+// CheckNewQuery warns about likely mismatches between a new query and the records of its topics. l.Topics and l.Records
+// must be set.
 func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 	ctx = formats.Optional(ctx)
 	for _, q := range l.Query.All {
-		if text := q.ChangeStreamWarning(); text != "" && !slices.Contains(warnings, text) {
-			warnings = append(warnings, text)
-		}
-		if l.Records == nil {
-			continue
-		}
 		var changes spec.Warnings
 		for _, topic := range l.sampledTopics(q) {
-			warnings = append(warnings, topic.Mistakes(ctx, l.reader(ctx))...)
+			warnings = append(warnings, topic.Warnings(ctx, l.reader(ctx))...)
 			changes = append(changes, topic.Changes(ctx, l.reader(ctx), true)...)
 		}
 		warnings = append(warnings, changes...)
 	}
-	if l.Records == nil {
-		return warnings
-	}
-	values, _ := l.checkValueKinds(ctx, l.reader(ctx).Last, true)
-	values = append(values, l.overlaps(ctx, l.reader(ctx).Last)...)
-	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, l.reader(ctx).Outer, true)))
+	gaps := l.tableGaps(ctx, l.reader(ctx).Outer, true)
+	return slices.Concat(warnings, l.overlaps(ctx, l.reader(ctx).Last), gapWarnings(gaps))
 }
 
 // CheckMasks returns an error if the newest records show that a mask is misspelt, and its place in the spec. l.Records
@@ -117,27 +151,26 @@ func (l *Linter) CheckRunningQuery(ctx context.Context) (warnings spec.Warnings)
 	return append(warnings, gapWarnings(l.TableGaps(ctx))...)
 }
 
-// CheckRecords checks the query against the records that recordsOf returns for each topic. It warns if those records
-// lack the field names, value types or event times that the query expects.
-func (l *Linter) CheckRecords(ctx context.Context, recordsOf func(topic string) []log.Record) (warnings spec.Warnings) {
-	records := func(topic string) (values [][]byte) {
+// Values returns a function with the values of the records that recordsOf returns.
+func Values(recordsOf func(topic string) []log.Record) func(topic string) [][]byte {
+	return func(topic string) (values [][]byte) {
 		for _, r := range recordsOf(topic) {
 			values = append(values, r.Value)
 		}
 		return values
 	}
+}
+
+// CheckRecords checks the query against the records that recordsOf returns for each topic. It warns if those records
+// lack the field names or event times that the query expects.
+func (l *Linter) CheckRecords(ctx context.Context, recordsOf func(topic string) []log.Record) (warnings spec.Warnings) {
+	records := Values(recordsOf)
 	for _, q := range l.Query.All {
 		for _, topic := range l.sampledTopics(q) {
 			warnings = append(warnings, topic.Names(ctx, records)...)
 		}
 	}
-	values, _ := l.checkValueKinds(ctx, records, false)
-	values = append(values, l.overlaps(ctx, records)...)
-	// With Records set to nil, CheckNewQuery runs only the checks that read no records.
-	withoutRecords := *l
-	withoutRecords.Records = nil
-	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, recordsOf, true)),
-		withoutRecords.CheckNewQuery(ctx))
+	return slices.Concat(warnings, l.overlaps(ctx, records), gapWarnings(l.tableGaps(ctx, recordsOf, true)))
 }
 
 // overlaps returns the warnings of Stage.Overlaps for all stages.
@@ -161,17 +194,18 @@ func (l *Linter) ExpectsKinds() bool {
 // the query expects. settled is true if later records cannot lead to further warnings. l.Topics and l.Records must be
 // set.
 func (l *Linter) CheckValueKinds(ctx context.Context) (warnings spec.Warnings, settled bool) {
-	return l.checkValueKinds(ctx, l.reader(ctx).Last, false)
+	mistakes, settled := l.checkValueKinds(ctx, l.reader(ctx).Last)
+	return textsOf(mistakes), settled
 }
 
-// UnequalKeys describes the keys of joins whose types are never equal, by the schemas or by the newest records.
+// UnequalKeys describes the keys of joins whose types are never equal in the newest records.
 // l.Topics and l.Records must be set.
 func (l *Linter) UnequalKeys(ctx context.Context) (warnings spec.Warnings) {
 	for _, q := range l.Query.All {
 		v := l.values(q)
 		v.Expected = lower.Expected{Keys: q.Expected.Keys}
-		sampled, _ := v.Notice(ctx, l.reader(ctx).Last, false)
-		warnings = slices.Concat(warnings, q.Unequal, sampled)
+		mistakes, _ := v.Check(ctx, l.reader(ctx).Last)
+		warnings = append(warnings, textsOf(mistakes)...)
 	}
 	return warnings
 }
@@ -185,15 +219,21 @@ func (l *Linter) values(q *lower.Query) *sample.Values {
 	return v
 }
 
-// checkValueKinds warns if values in the given records do not have the types that the query expects. If isNew is set,
-// the query is new, and checkValueKinds also runs the static checks, which need no records.
+// checkValueKinds is sample.Values.Check for all stages.
 func (l *Linter) checkValueKinds(
-	ctx context.Context, records func(topic string) [][]byte, isNew bool,
-) (warnings spec.Warnings, settled bool) {
+	ctx context.Context, records func(topic string) [][]byte,
+) (mistakes []spec.Mistake, settled bool) {
 	settled = true
 	for _, q := range l.Query.All {
-		more, done := l.values(q).Notice(ctx, records, isNew)
-		warnings, settled = append(warnings, more...), settled && done
+		more, done := l.values(q).Check(ctx, records)
+		mistakes, settled = append(mistakes, more...), settled && done
 	}
-	return warnings, settled
+	return mistakes, settled
+}
+
+func textsOf(mistakes []spec.Mistake) (texts spec.Warnings) {
+	for _, m := range mistakes {
+		texts = append(texts, m.Text)
+	}
+	return texts
 }

@@ -109,3 +109,15 @@ func isCopy(row *codecs.Type, of codecs.Format) bool {
 	sameName := func(a, b codecs.TypeField) bool { return a.Name == b.Name }
 	return err == nil && slices.EqualFunc(row.Fields, record.Fields, sameName)
 }
+
+// IgnoresRecordTypes reports whether the records of s have named types, and the query neither selects nor reads these.
+func (s *Source) IgnoresRecordTypes() bool {
+	isType := func(path codecs.Path) bool {
+		if s.SQLTable != nil {
+			c := s.SQLTable.ColumnAt(path)
+			return c != nil && strings.Contains(c.Generated, "record_type(")
+		}
+		return path.Equal(codecs.RecordType)
+	}
+	return typeName(s.Format) != "" && !s.Debezium && s.Message == "" && !slices.ContainsFunc(s.Paths, isType)
+}

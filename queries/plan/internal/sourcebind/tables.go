@@ -40,6 +40,9 @@ func (b *Binding) bindDatabaseTable(s *topicSource) {
 			present = now.Row
 		}
 	}
+	if s.SQLTable == nil && !b.DescribesTable {
+		table = table.ForSpecs()
+	}
 	f := rowformat.Table(table, present)
 	id, _ := json.Marshal(table.Row.Stored()) // marshaling a type made of numbers and strings cannot fail
 	if s.spec.Table == nil && len(table.NewNames) > 0 {

@@ -1,0 +1,68 @@
+package plan
+
+import (
+	"context"
+	"slices"
+
+	"leat/codecs"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/plan/internal/lint"
+	"leat/queries/plan/internal/rowformat"
+	"leat/queries/spec"
+)
+
+// mistakes returns those that need no records.
+func (p *Plan) mistakes() (all []spec.Mistake) {
+	for _, stage := range p.query.All {
+		all = append(all, stage.Mistakes...)
+	}
+	return all
+}
+
+// Mistakes returns the problems for which a new or changed query is refused although it has a plan. If n has Records,
+// these include what the last records of its topics contradict.
+func (n Names) Mistakes(ctx context.Context, p *Plan) spec.Problems {
+	all := p.mistakes()
+	if all == nil && n.Records != nil {
+		all = n.linter(p).MistakesInTopics(ctx)
+	}
+	return p.query.ProblemsOf(all)
+}
+
+// MistakesIn returns an error if the given records contradict the query.
+func (p *Plan) MistakesIn(ctx context.Context, given func(topic string) []log.Record) error {
+	return p.refusal(Names{}.linter(p).Mistakes(ctx, lint.Values(given)))
+}
+
+// MistakesInTopics returns an error if the last records of its topics contradict the query.
+func (p *Plan) MistakesInTopics(ctx context.Context, topics bus.Topics) error {
+	return p.refusal(Names{Topics: topics, Records: topics}.linter(p).MistakesInTopics(ctx))
+}
+
+// CheckStored returns an error if a stored query has a mistake that stops it.
+func (p *Plan) CheckStored() error {
+	return p.refusal(slices.DeleteFunc(p.mistakes(), func(m spec.Mistake) bool { return !m.Stops }))
+}
+
+func (p *Plan) refusal(mistakes []spec.Mistake) error {
+	if len(mistakes) == 0 {
+		return nil
+	}
+	return p.query.ProblemsOf(mistakes).Fault()
+}
+
+// MissingPartners describes the joined tables that are known to lack rows. n needs Topics and Records.
+func (n Names) MissingPartners(ctx context.Context, p *Plan) []string {
+	return n.linter(p).MissingPartners(ctx)
+}
+
+// NeedsMeanings reports whether the query needs feature.Meanings.
+func (p *Plan) NeedsMeanings() bool {
+	readsCitext := func(s Source) bool {
+		isCitext := func(path codecs.Path) bool { return slices.Contains(s.Described.Caseless, rowformat.ColumnName(path)) }
+		return s.Described != nil && s.SQLTable == nil && slices.ContainsFunc(s.Paths, isCitext)
+	}
+	return slices.ContainsFunc(p.Sources, readsCitext) ||
+		slices.ContainsFunc(p.query.All, func(q *Query) bool { return q.NeedsMeanings || q.QuotesPercent })
+}
