@@ -137,7 +137,8 @@ func TestQueryStopsAtALateRow(t *testing.T) {
 				m.wantLate("failed", 0)
 				member := advisedDelay(t, m.status("q").Error)
 				text, want, late := c.spec("q", member), change.ByReplace, int64(0)
-				switch option, _, _ := strings.Cut(member, ":"); remedy {
+				option, _, _ := strings.Cut(member, ":")
+				switch remedy {
 				case "0s":
 					text, want, late = c.spec("q", option+`:"0s"`), change.ByEdit, 1
 				case "late":
@@ -181,7 +182,8 @@ func TestStoredQueryKeepsDroppingLateRows(t *testing.T) {
 			func() { m.must(m.restartAnyway) },
 		} {
 			step()
-			if m.wantLate(stateRunning, 1); !m.status("q").DropsLateRows {
+			m.wantLate(stateRunning, 1)
+			if !m.status("q").DropsLateRows {
 				t.Errorf("step %d: the status shows no consent", i)
 			}
 		}
