@@ -70,7 +70,7 @@ func TestSemantics01IdlePartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`}, nil)
 		m := startManager(t, b, "one")
-		m.create(idleSpec)
+		m.create(droppingLateRows(idleSpec))
 		pass(b, 29_999)
 		querytest.Append(t, b, 0, `{"t":16,"k":"a"}`)
 		pass(b, 0)
@@ -273,8 +273,8 @@ func TestSemantics01IdleSide(t *testing.T) {
 				t.Fatal(err)
 			}
 			m := startManager(t, b, "one")
-			m.create(`{"name":"q","join":{"type":"left","on":[["k","k"]],"window":` + c.window + `,
-				"left":{"topic":"in","event_time":"t","idle_timeout":"30s"},"right":{"topic":"other","event_time":"t","idle_timeout":"30s"}}}`)
+			m.create(droppingLateRows(`{"name":"q","join":{"type":"left","on":[["k","k"]],"window":` + c.window + `,
+				"left":{"topic":"in","event_time":"t","idle_timeout":"30s"},"right":{"topic":"other","event_time":"t","idle_timeout":"30s"}}}`))
 			pass(b, 29_999)
 			querytest.Append(t, b, 0, `{"t":25,"k":"b"}`)
 			pass(b, 0)

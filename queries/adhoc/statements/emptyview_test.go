@@ -1,6 +1,7 @@
 package statements
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -17,6 +18,7 @@ func TestEmptyViewsGetAdviceThatWorks(t *testing.T) {
 	t.Parallel()
 	const (
 		table   = `CREATE TABLE s (at timestamptz) WITH (event_time = 'at'); `
+		lenient = `CREATE TABLE s (at timestamptz) WITH (event_time = 'at', max_out_of_orderness = '0s', max_ahead = '36500d'); `
 		windows = `CREATE MATERIALIZED VIEW m AS SELECT count(*) FROM tumble(s, at, '1 minute') GROUP BY window_start`
 	)
 	statement := regexp.MustCompile(`(ALTER TABLE \S+ SET|CREATE TABLE \S+ \(\) WITH) \(.*?\)`)
@@ -30,9 +32,9 @@ func TestEmptyViewsGetAdviceThatWorks(t *testing.T) {
 		{"empty partition", `CREATE TABLE s (at timestamptz) WITH (event_time = 'at', partitions = 2);
 			INSERT INTO s VALUES ('1999-01-05 09:10Z'), ('1999-01-05 09:20Z');` + windows,
 			"has no records with an event time", "ALTER TABLE s SET (idle_timeout = '5s')"},
-		{"late", table + `INSERT INTO s VALUES ('1999-01-05 09:10Z'), ('1999-01-05 09:01Z'), ('1999-01-05 09:02Z');` +
+		{"late", lenient + `INSERT INTO s VALUES ('1999-01-05 09:10Z'), ('1999-01-05 09:01Z'), ('1999-01-05 09:02Z');` +
 			windows, "2 of 3 rows arrived too late", "ALTER TABLE s SET (max_out_of_orderness = '1h')"},
-		{"wrong clock", table + `INSERT INTO s VALUES ('2090-01-05'), ('1999-01-05'), ('1999-01-06');` + windows,
+		{"wrong clock", lenient + `INSERT INTO s VALUES ('2090-01-05'), ('1999-01-05'), ('1999-01-06');` + windows,
 			"a record from the future", "ALTER TABLE s SET (max_ahead = '5m', max_out_of_orderness = '5m')"},
 		{"start", `CREATE TABLE shop."S" (v int) WITH (start = 'latest'); INSERT INTO shop."S" VALUES (1);
 			CREATE MATERIALIZED VIEW m AS TABLE shop."S"`, `after the "start"`, `ALTER TABLE shop."S" SET (start = 'earliest')`},
@@ -58,6 +60,41 @@ func TestEmptyViewsGetAdviceThatWorks(t *testing.T) {
 				}
 				n.want(`SELECT count(*) > 0 FROM m`, "t…")
 			})
+		})
+	}
+}
+
+// TestLateRowsOfViewsGetAdviceThatWorks: a view is refused or stops at a late row, and counts it after the statement
+// that the error names.
+func TestLateRowsOfViewsGetAdviceThatWorks(t *testing.T) {
+	t.Parallel()
+	const (
+		view = `CREATE MATERIALIZED VIEW m AS SELECT window_start, sum(v) FROM tumble(s, at, '1 minute') GROUP BY 1`
+		late = `INSERT INTO s VALUES ('1999-01-05 09:00:59.9Z', 100), ('1999-02-01', 0)`
+	)
+	for _, steps := range [][2]string{{late, view}, {view, late}} {
+		synctest.Test(t, func(t *testing.T) {
+			n := start(t, Limits{})
+			n.want(`CREATE TABLE s (at timestamptz, v int) WITH (event_time = 'at');
+				INSERT INTO s VALUES ('1999-01-05 09:00:59Z', 1), ('1999-01-05 09:01:00Z', 10)`, "INSERT 0 2")
+			n.want(steps[0], strings.Fields(steps[0])[0]+"…")
+			time.Sleep(time.Second)
+			got, err := n.outcome(t.Context(), Request{SQL: steps[1]})
+			if steps[1] == late {
+				time.Sleep(time.Second)
+				s, _ := n.manager.Status.Get(t.Context(), "m")
+				got = s.Error
+			}
+			const remedy = `ALTER TABLE s SET (max_out_of_orderness = '1s')`
+			if !strings.Contains(fmt.Sprint(got, err), remedy) {
+				t.Fatalf("got %s, %v", got, err)
+			}
+			n.want(remedy, "ALTER TABLE…")
+			if steps[1] == view {
+				n.want(view, "CREATE…")
+			}
+			time.Sleep(10 * time.Second)
+			n.want(`SELECT sum FROM m ORDER BY window_start LIMIT 1`, "101")
 		})
 	}
 }

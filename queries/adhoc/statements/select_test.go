@@ -235,7 +235,7 @@ func TestAsOfNeedsAllVersionsInAnyOrder(t *testing.T) {
 func TestViewsSayWhatTheyHaveLeftOut(t *testing.T) {
 	t.Parallel()
 	n := start(t, Limits{})
-	n.want(`CREATE TABLE t (at timestamptz, v int) WITH (event_time = 'at');
+	n.want(`CREATE TABLE t (at timestamptz, v int) WITH (event_time = 'at', max_out_of_orderness = '0s');
 		INSERT INTO t VALUES ('2020-01-01', 1), ('2020-01-03', 1), ('2020-01-01', 0);
 		CREATE MATERIALIZED VIEW a AS SELECT sum(1 / v) FROM t; TABLE a`, `2; view "a" has left out rows with errors (1 …`)
 	n.want(`CREATE MATERIALIZED VIEW b AS SELECT count(*) FROM tumble(t, at, '1 day') GROUP BY window_start; TABLE b`,
