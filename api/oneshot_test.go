@@ -24,17 +24,17 @@ func TestOneShotQuery(t *testing.T) {
 	t.Parallel()
 	s := withOrders(t, nil)
 	const path = "/broker/query"
-	s.want(200, `{"ok":true,"rows":[{"n":4}],"aggregates":[{"key":"name=Alice|region=us","count":1}],"source":{"topic":"t","group":null,"partition":0,"next_offset":4,"consumed":4}}`,
+	s.want(200, `{"ok":true,"rows":[{"n":4}],"aggregates":[{"key":"name=Alice|region=us","count":1}],"source":{"topic":"t","group":null,"partition":0,"next_offset":4,"consumed":4,"skipped":1}}`,
 		"POST", path, `{"source":{"topic":"t","partition":0},"filter":[{"field":"n","op":"gt","value":2}],"aggregate":{"group_by":["name","region"]},"transform":{"left_fields":["n"],"emit_rows":9},"later":1}`)
-	s.want(200, `{"ok":true,"rows":[],"aggregates":[],"source":{"topic":"t","group":"g","partition":0,"next_offset":4,"consumed":4}}`,
+	s.want(200, `{"ok":true,"rows":[],"aggregates":[],"source":{"topic":"t","group":"g","partition":0,"next_offset":4,"consumed":4,"skipped":1}}`,
 		"POST", path, `{"source":{"topic":"t","partition":0,"group":"g"}}`)
 	// Nothing is committed by it; a commit is where the next one begins.
 	s.want(200, "", "POST", "/broker/commit", `{"topic":"t","group":"g","partition":0,"offset":1}`)
 	for range 2 {
-		s.want(200, `{"ok":true,"rows":[],"aggregates":[],"source":{"topic":"t","group":"g","partition":0,"next_offset":4,"consumed":2}}`,
+		s.want(200, `{"ok":true,"rows":[],"aggregates":[],"source":{"topic":"t","group":"g","partition":0,"next_offset":4,"consumed":2,"skipped":1}}`,
 			"POST", path, `{"source":{"topic":"t","partition":0,"group":"g"}}`)
 	}
-	s.want(200, `{"ok":true,"rows":[],"aggregates":[],"source":{"topic":"t","group":"g","partition":0,"next_offset":3,"consumed":2}}`,
+	s.want(200, `{"ok":true,"rows":[],"aggregates":[],"source":{"topic":"t","group":"g","partition":0,"next_offset":3,"consumed":2,"skipped":1}}`,
 		"POST", path, `{"source":{"topic":"t","partition":0,"group":"g","offset":1,"limit":2}}`)
 	s.want(200, `{"ok":true,"rows":[],"aggregates":[],"source":{"topic":"t","group":null,"partition":0,"next_offset":90,"consumed":0}}`,
 		"POST", path, `{"source":{"topic":"t","partition":0,"offset":90}}`)
@@ -51,9 +51,9 @@ func TestOneShotJoin(t *testing.T) {
 		`{"key":"Alice","left_ts_ms":1700000000000,"right_ts_ms":1700000000000,"left":{"n":1},"right":{"vip":true}},`+
 		`{"key":"Alice","left_ts_ms":1700000000000,"right_ts_ms":1700000000000,"left":{"n":4},"right":{"vip":true}},`+
 		`{"key":"Bob","left_ts_ms":1700000000000,"right_ts_ms":null,"left":{"n":2},"right":null}],`+
-		`"next_offsets":{"left":4,"right":1},"stats":{"left_scanned":4,"right_scanned":1,"rows":3,"watermark_ms":1700000000000,"outer_left":1,"outer_right":0,"dedupe_once":false,"truncated":false}}`,
+		`"next_offsets":{"left":4,"right":1},"stats":{"left_scanned":4,"right_scanned":1,"rows":3,"watermark_ms":1700000000000,"outer_left":1,"outer_right":0,"dedupe_once":false,"truncated":false,"left_skipped":1}}`,
 		"POST", "/broker/join", body)
-	s.want(200, `{"ok":true,"rows":[],"next_offsets":{"left":4,"right":0},"stats":{"left_scanned":4,"right_scanned":0,"rows":0,"watermark_ms":null,"outer_left":3,"outer_right":0,"dedupe_once":true,"truncated":false}}`,
+	s.want(200, `{"ok":true,"rows":[],"next_offsets":{"left":4,"right":0},"stats":{"left_scanned":4,"right_scanned":0,"rows":0,"watermark_ms":null,"outer_left":3,"outer_right":0,"dedupe_once":true,"truncated":false,"left_skipped":1}}`,
 		"POST", "/broker/join", `{"left":{"topic":"t","partition":0},"right":{"topic":"t","partition":2},"on":{"left_keys":["name"],"right_keys":["who"]},"dedupe_once":true}`)
 }
 
@@ -183,7 +183,7 @@ func TestOneShotDecode(t *testing.T) {
 	const proto = `{"type":"proto","message":"P","schema_text":"syntax = \"proto3\"; message O {} message P { string name = 1; int64 spent = 2; }"}`
 	for partition, decode := range []string{avro, proto} {
 		s.want(200, fmt.Sprintf(`{"ok":true,"rows":[{"name":"Alice","spent":3}],"aggregates":[{"key":"name=Alice","count":1,"sum":3}],`+
-			`"source":{"topic":"t","group":null,"partition":%d,"next_offset":3,"consumed":3}}`, partition), "POST", "/broker/query",
+			`"source":{"topic":"t","group":null,"partition":%d,"next_offset":3,"consumed":3,"skipped":1}}`, partition), "POST", "/broker/query",
 			fmt.Sprintf(`{"source":{"topic":"t","partition":%d,"decode":%s},"filter":[{"field":"spent","op":"gt","value":1}],`+
 				`"aggregate":{"group_by":["name"],"aggs":[{"fn":"sum","field":"spent","as":"sum"}]},"transform":{"emit_rows":5}}`, partition, decode))
 	}

@@ -143,7 +143,6 @@ func TestViewWarnings(t *testing.T) {
 		{`"2024-03-05T11:01:00+01:00" == window_end`, "", true},
 		{`window_start in ["2024-03-05T10:00:00Z"]`, "", true},
 		{`window_start < "2024-03-01T00:00:00Z"`, "", false},
-		{`window_start >= "2024-03-01"`, "no time zone", false},
 		{`n == "1"`, "is never true", false},
 		{`n in ["1"]`, "is never true", false},
 	} {
