@@ -53,7 +53,8 @@ func (e *Expr) bindCollation() {
 		return
 	}
 	c := collationOf(e.args...)
-	if c.padded = c.padded && isComparison; c == (collation{}) || slices.ContainsFunc(e.args, (*Expr).isNullLiteral) {
+	c.padded = c.padded && isComparison
+	if c == (collation{}) || slices.ContainsFunc(e.args, (*Expr).isNullLiteral) {
 		return
 	}
 	for i, a := range e.args {

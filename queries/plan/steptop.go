@@ -53,10 +53,10 @@ func (r *topStep) layOutOrder() {
 
 // rank returns the expression by which rows are sorted in place of e.
 func rank(e *expr.Expr, byTime bool) *expr.Expr {
-	if e = e.Rank(); byTime {
-		return e.TimeRank()
+	if byTime {
+		return e.Rank().TimeRank()
 	}
-	return e
+	return e.Rank()
 }
 
 // rankedWindow returns the window within which the stage ranks ungrouped rows, or nil if it does not do that.

@@ -256,7 +256,8 @@ func TestJoinedTableThatLacksRows(t *testing.T) {
 				`"right":{"topic":"prices","table":{"ttl":"1d"}}}`: "find no match",
 		} {
 			_, _, _, err := s.Changes.Create(ctx, []byte(named("q", members)))
-			if s.wantError(err, want); fault.CodeOf(err) != loss.CodeRows {
+			s.wantError(err, want)
+			if fault.CodeOf(err) != loss.CodeRows {
 				s.t.Errorf("%s: %v", members, err)
 			}
 			consent := loss.WithConsent(ctx, true)

@@ -92,7 +92,8 @@ func (s *Source) Warnings(ctx context.Context, r Reader) spec.Warnings {
 	if s.Format != nil {
 		warnings = append(warnings, NoticeGUIDs(s.Topic, r.Outer(s.Topic))...)
 	}
-	if unit := s.misreadTimes(sample); unit != codecs.UnstatedUnit {
+	isConverted := s.Unit == codecs.UnstatedUnit && s.statesUnit() // by the decoder of its table
+	if unit := s.misreadTimes(sample); unit != codecs.UnstatedUnit && !isConverted {
 		warnings = append(warnings, MisreadTimes(s.Query, s.Topic, s.Unit, unit))
 	}
 	return warnings
@@ -129,7 +130,8 @@ func (s *Source) mixedTypes(sample sampler) string {
 			names = append(names, v.Str)
 		}
 	}
-	if slices.Sort(names); len(names) < 2 {
+	slices.Sort(names)
+	if len(names) < 2 {
 		return ""
 	}
 	option := advice.Set("message", names[0])

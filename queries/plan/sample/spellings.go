@@ -103,9 +103,10 @@ func misordered(texts []codecs.Value, field string) string {
 	instants := map[string]int64{}
 	for _, v := range texts {
 		ms, err := codecs.Instants{Zone: time.UTC}.Text(v.Str)
-		if _, isISO := expr.TimeRank(v); err != nil || !functions.IsTimeText(v) {
+		if err != nil || !functions.IsTimeText(v) {
 			return ""
-		} else if !isISO {
+		}
+		if _, isISO := expr.TimeRank(v); !isISO {
 			instants[v.Str] = ms
 		}
 	}

@@ -113,12 +113,13 @@ func collate(op *relation.Join, pair *[2]relation.Output) {
 	}
 	for side, key := range [2]*expr.Expr{left, right} {
 		o := &pair[side]
-		if o.Expr.Tree, o.Plain = key, false; caseless {
-			if pair[side].Expr.Tree.Type().Caseless {
-				op.Citext[side] = append(op.Citext[side], o.ID)
-			}
+		if o.Expr.Tree.IsCaseless() {
+			op.Citext[side] = append(op.Citext[side], o.ID)
+		}
+		if caseless {
 			o.ID = relation.ColumnID{}
 		}
+		o.Expr.Tree, o.Plain = key, false
 	}
 }
 
