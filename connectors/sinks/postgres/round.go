@@ -222,7 +222,7 @@ func (r *tableRound) writeBatch(ctx context.Context, tx *transaction, b *tableBa
 	if err := b.write(ctx, r.to); err != nil {
 		return err
 	}
-	refused, err := t.checkRefused(b)
+	refused, err := t.checkRefused(b, false)
 	if err != nil {
 		return err
 	}

@@ -110,7 +110,7 @@ func (r *roundRig) Read(topic string, p int32, from log.Offset, most int, buf []
 func (r *roundRig) config() Config {
 	return Config{
 		ID: "q1", Name: "q", Shard: fakebus.DataShard, Sources: []string{"in"}, Sink: r.plan.Sinks[0], Logs: r, Docs: r,
-		Rounds: r, Driver: r.connections, Clock: fasterClock(1), Healthy: func() {},
+		Rounds: r, Driver: r.connections, Clock: fasterClock(1), Healthy: func() {}, OnRefusal: DeadLetter,
 		RowType: func(context.Context) (*codecs.Type, error) { return r.row, nil },
 	}
 }

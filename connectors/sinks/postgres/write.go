@@ -26,9 +26,15 @@ type stopError struct {
 
 func (e *stopError) Unwrap() error { return e.error }
 
-// checkRefused returns the result of tableBatch.refused without the outdated rows, or a stopError.
-func (t *tableWriter) checkRefused(b *tableBatch) ([]refusedRow, error) {
+// checkRefused returns the result of tableBatch.refused without the outdated rows, or a stopError. If a sweep follows,
+// the sink does not wait at held rows, because the rows that have their values may be stale.
+func (t *tableWriter) checkRefused(b *tableBatch, sweepFollows bool) ([]refusedRow, error) {
 	refused := slices.DeleteFunc(b.refused(), func(r refusedRow) bool { return t.IsOutdated(r.Offset) })
+	for i, r := range refused {
+		if sweepFollows && t.OnRefusal == sink.Wait && r.Held && r.Reported == b.end {
+			refused[i].Reported = 0
+		}
+	}
 	if i := slices.IndexFunc(refused, func(r refusedRow) bool { return r.Reported == b.end }); i >= 0 {
 		if err := t.Refuse(refused[i].Skip); err != nil {
 			return nil, &stopError{err, refused[i].Offset}
@@ -147,7 +153,7 @@ func (t *tableWriter) transact(ctx context.Context, rows []tableRow, to log.Offs
 		if err := b.shape.confirm(ctx, tx, t.table); err != nil {
 			return err
 		}
-		if refused, err = t.checkRefused(b); err != nil {
+		if refused, err = t.checkRefused(b, t.Sweeper != nil && t.Sweeper.Due()); err != nil {
 			return err
 		}
 		if err := t.noteWritten(ctx, b); err != nil {
