@@ -69,28 +69,16 @@ func TestSinksWithReplacedKeys(t *testing.T) {
 	}
 }
 
-// TestSinkKeysOfUnions: the key has to tell the tables of a union apart.
+// TestSinkKeysOfUnions: several tables of a union may have the same key, unless their rows are grouped by it.
 func TestSinkKeysOfUnions(t *testing.T) {
 	t.Parallel()
-	const union = `"source":[{"query":"a"},{"query":"b"}]`
-	for _, c := range []struct {
-		second, rest, key string
-		ok                bool
-	}{
-		{"'b'", union, `"id"`, false},
-		{"'b'", union, `["kind","id"]`, true},
-		{"'a'", union, `["kind","id"]`, false},
-		{"a", union, `["kind","id"]`, false},
-		{"'b'", union + `,"select":{"id":"id","of":"kind"}`, `["of","id"]`, true},
-		{"'b'", union + `,"select":{"id":"id","kind":"len(kind)"}`, `["kind","id"]`, false},
-		{"'b'", union + `,"lookup":{"kv":"x","key":"id","as":"kind"}`, `["kind","id"]`, false},
-		{"'b'", union + `,"group_by":["id"],"aggregate":{"n":"count()"}`, `"id"`, true},
+	for members, want := range map[string]string{
+		``: `add "group_by": ["id"] and aggregates`, `"group_by":["id"],"aggregate":{"a":"max(a)"},`: "",
 	} {
-		text := tablesOfKeys.Replace(`{"name":"q","with":{"a":{"source":ORDERS,"select":{"id":"id","kind":"'a'"}},` +
-			`"b":{"source":ORDERS,"select":{"id":"id","kind":"` + c.second + `"}}},` + c.rest +
-			`,"sink":{"kv":"y","key":` + c.key + `}}`)
+		text := tablesOfKeys.Replace(`{"name":"q","with":{"a":{"source":ORDERS},"b":{"source":ORDERS}},` +
+			`"source":[{"query":"a"},{"query":"b"}],` + members + `"sink":{"kv":"y","key":"id"}}`)
 		_, _, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(t.Context(), []byte(text))
-		if (problems == nil) != c.ok || !c.ok && !strings.Contains(problems.String(), "another constant") {
+		if (problems == nil) != (want == "") || !strings.Contains(problems.String(), want) {
 			t.Errorf("%s: %s", text, problems)
 		}
 	}

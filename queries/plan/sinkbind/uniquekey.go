@@ -39,7 +39,6 @@ func (b *binder) checkUniqueKey() {
 	for _, part := range needed {
 		switch {
 		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.covers(key, part) }):
-		case identity[part].Name == relation.UnionEntry && b.labelsInputs(keys):
 		case b.query.SQL != nil:
 			b.Invalid(first.At, "several rows of this statement may have the same %q: %s", first.Text,
 				b.sqlKeyAdvice(to, needed))
@@ -128,42 +127,6 @@ func (b *binder) preserves(c relation.Column) bool {
 	return c.IsField() && b.query.Rows.Selected().Reaches(c)
 }
 
-// labelsInputs reports whether a part of the sink key is a field that has another constant in each table of a union.
-func (b *binder) labelsInputs(keys []spec.Field) bool {
-	return slices.ContainsFunc(keys, func(key spec.Field) bool {
-		return key.Expr == "" && isLabel(b.query.Rows, key.Path)
-	})
-}
-
-// isLabel reports whether a field of the output of a stage is passed on from a union whose inputs all set it to
-// different constants.
-func isLabel(stage *relation.Node, path codecs.Path) bool {
-	_, union := relation.Find[relation.Union](stage)
-	e, err := stage.Value(path)
-	if union == nil || err != nil {
-		return false
-	}
-	if _, is := e.Tree.IsField(); !is {
-		return false
-	}
-	path = e.Tree.Field()
-	if own, err := union.Read(path); err != nil || !slices.Equal(own.Inputs, e.Inputs) { // a step has replaced it
-		return false
-	}
-	if len(union.Inputs) == 1 {
-		return isLabel(union.Inputs[0], path)
-	}
-	labels := map[string]bool{}
-	for _, in := range union.Inputs {
-		if e, err := in.Value(path); err == nil {
-			if v, is := e.Tree.IsLiteral(); is && !v.IsNull() {
-				labels[string(codecs.AppendKeyText(nil, v))] = true
-			}
-		}
-	}
-	return len(labels) == len(union.Inputs)
-}
-
 // keyAdvice returns the advice to append to the error about a sink key that is not unique. missingIndex
 // identifies the column that the key lacks, and keyIndexes all columns that it must have. Both index
 // b.query.Identity().
@@ -171,8 +134,8 @@ func (b *binder) keyAdvice(to *sink.Sink, keyIndexes []int, missingIndex int) st
 	identity := b.query.Identity()
 	switch {
 	case identity[missingIndex].Name == relation.UnionEntry:
-		return `: give each table of the union another constant in "select", like "kind": "'order'", and add that field ` +
-			`to the key; or group the rows by the key`
+		return fmt.Sprintf(`, which is not an output field: several tables of the union may have that key, so add `+
+			`"group_by": [%q] and aggregates`, to.Keys[0].Text)
 	case identity[missingIndex].Name == relation.Rank:
 		return fmt.Sprintf(`, which is not an output field: if the field is unique, read the source as a table with `+
 			`"table": {"key": %q}`, to.Keys[0].Text)
