@@ -247,7 +247,10 @@ func (s *valueScene) start(t *testing.T, format, of string, outside connectors.O
 // sendTo creates a query whose sink turns refused rows into dead letters.
 func (s *valueScene) sendTo(name, sink string) {
 	s.t.Helper()
-	s.create(named(name, s.query+`,"sink":`+sink+`,"on_error":{"topic":"`+name+`_errors"}`))
+	spec := named(name, s.query+`,"sink":`+sink+`,"on_error":{"topic":"`+name+`_errors"}`)
+	if _, _, _, err := s.Changes.Create(s.t.Context(), []byte(spec)); err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 // check compares the rows of a target with the values. Those that are missing have to count as skipped.
