@@ -109,7 +109,8 @@ func (e *evolver) changeUnfilled(m *Message, row *codecs.Type) {
 			if !isField || node.FieldName().(*ast.IdentNode).Val != string(f.Name()) {
 				continue
 			}
-			if from, to := e.span(d); m.generated {
+			from, to := e.span(d)
+			if m.generated {
 				e.replace(from, to, fmt.Sprintf("reserved %d;", f.Number()))
 			} else {
 				e.replace(from, from, "optional ")

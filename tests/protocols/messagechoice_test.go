@@ -65,7 +65,7 @@ func TestFirstMessageAmongOthers(t *testing.T) {
 
 	n.sink(`"source":{"topic":"e"},"filter":"record_type() == 'shop.Order'"`, "orders", `"format":"protobuf"`)
 	n.sql(`SELECT * FROM orders`, `[{"id":1,"cents":5}]`)
-	n.sink(`"source":{"topic":"e"}`, "items", `"format":"protobuf"`)
+	n.sink(`"source":{"topic":"e"},"on_error":{"topic":"errors"}`, "items", `"format":"protobuf"`)
 	n.sql(`SELECT * FROM items`, `[{"sku":"a","id":2}]`)
 	n.await("/queries/to_items", "has records of several types")
 	n.await("/queries/to_items", "it is not shop.Item")

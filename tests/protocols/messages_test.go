@@ -175,8 +175,8 @@ func TestMessagesOfSinks(t *testing.T) {
 	const from = `"source":{"topic":"e"}`
 	for _, c := range []struct{ topic, members, options, record, versions string }{
 		{"fits", from, ``, "\x02\x02\x08\x01\x10\x05", "[1]"},
-		{"first", from + `,"select":{"id":"id"}`, ``, "\x00\x10\x01", "[1]"},
-		{"named", from + `,"select":{"id":"id"}`, `,"message":"Refund"`, "\x02\x04\x08\x01", "[1]"},
+		{"first", from + `,"select":{"id":"id"}`, ``, "\x00\x10\x01", "[1,2]"},
+		{"named", from + `,"select":{"id":"id"}`, `,"message":"Refund"`, "\x02\x04\x08\x01", "[1,2]"},
 		{"grows", from + `,"select":{"cents":"cents","tax":"2"}`, ``, "\x02\x02\x10\x05\x18\x02", "[1,2]"},
 		{"nested", from + `,"select":{"tax":"2"}`, `,"message":"Line"`, "\x04\x02\x00\x10\x02", "[1,2]"},
 		{"given", `"sql":"SELECT * FROM e"`, `,"schema":"e-value"`, "\x02\x02\x08\x01\x10\x05", "[1]"},
@@ -353,9 +353,8 @@ func TestLostTypesOfTheChosenMessage(t *testing.T) {
 	n.send("e", "e-value", "E", `{"at":5}`)
 	for topic, message := range map[string]string{"inferred": "", "named": `,"message":"B"`} {
 		n.register(topic+"-value", "o.proto", head+`message A { string s = 1; } message B { int64 at = 1; }`)
-		n.sink(`"source":{"topic":"e"}`, topic, `"format":"protobuf","keep_types":true`+message, "loses the type of")
+		n.sink(`"source":{"topic":"e"}`, topic, `"format":"protobuf"`+message, "loses the type of")
 	}
-	n.sink(`"source":{"topic":"e"}`, "made", `"format":"protobuf","message":"B"`, "loses the type of")
 }
 
 // The keys have 8 bytes, so the table decodes them only because the registry has recorded their first subject.

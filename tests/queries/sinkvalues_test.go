@@ -389,7 +389,8 @@ func TestValuesArriveOrAreRefused(t *testing.T) {
 			}
 			for _, file := range l.rows(t) {
 				name, _, _ := strings.Cut(file, "/")
-				if _, content, _ := strings.Cut(file, " "); name == "csv" {
+				_, content, _ := strings.Cut(file, " ")
+				if name == "csv" {
 					rows[name] = append(rows[name], s.csvRows(content)...)
 				} else {
 					rows[name] = append(rows[name], strings.Split(strings.TrimSuffix(content, "\n"), "\n")...)

@@ -287,7 +287,8 @@ func (t *writer) finish(ctx context.Context, b *fileBatch) error {
 		err := t.put(ctx, encoder, files)
 		if errors.Is(err, errUnfit) {
 			err = t.refuseUnfit(ctx, b, encoder, unfit)
-			if t.saved.Misfits = misfits; err == nil {
+			t.saved.Misfits = misfits
+			if err == nil {
 				err = t.put(ctx, encoder, files)
 			}
 		}

@@ -101,7 +101,8 @@ func (e *Encoder) addNewest(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("write to topic %q: %w", e.config.Sink.Format.Topic, err)
 	}
-	if e.growth.knowsNewest = true; pin == "" {
+	e.growth.knowsNewest = true
+	if pin == "" {
 		return nil
 	}
 	return e.addFallback(ctx, pin, e.config.Sink.Members)

@@ -139,11 +139,12 @@ func (u *Runner) pumpRange(r *Run, s catalogue.Sink, rows logRange) {
 	}
 }
 
-// policyOf returns what sink s does at a row that its target refuses. current is the present version of its query, whose
-// "on_error" also frees the sinks of earlier versions. These need no consent for rows that current writes again.
+// policyOf returns what sink s does at a row that its target refuses. The "on_error" of the current version also frees
+// the sinks of earlier versions. These need no consent for rows that the current one writes again.
 func policyOf(current *catalogue.Query, s catalogue.Sink) sink.Policy {
 	own, next := s.Version.Parsed, current.SinkOf(s.To.Log)
-	isRedone := s.Version.Role == catalogue.Replaced && next != nil && (current.Handover == nil || current.GetsBackfill(next))
+	writesAll := next != nil && (current.Handover == nil || current.GetsBackfill(next))
+	isRedone := s.Version.Role == catalogue.Replaced && writesAll
 	mayPass := isRedone || current.Parsed != nil && current.Parsed.OnError != nil
 	return sink.PolicyOf(own.StopOnError, own.OnError != nil || mayPass)
 }
