@@ -55,7 +55,7 @@ func warningCases() []warningCase {
 		{`{"id":1,"status":"paid"}`, fmt.Sprintf(changes, "id int"), `run (ALTER .*?\)) for plain rows`, `TABLE m`, "1"},
 		{change, fmt.Sprintf(changes, "zip_code int"), `column "Zip Code" instead, after (ALTER .*? integer)`,
 			`SELECT "Zip Code" FROM s`, "3"},
-		{change, fmt.Sprintf(timed, `, envelope = 'debezium', "table" = false`) + windows, `microseconds: (ALTER .*?\)) reads`,
+		{change, fmt.Sprintf(timed, `, envelope = 'debezium', "table" = false`) + windows, `microseconds: (ALTER .*?\)) converts`,
 			`SELECT at::date::text FROM s`, "2024-03-05"},
 	}
 }
