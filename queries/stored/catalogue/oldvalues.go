@@ -65,7 +65,8 @@ func (q *Query) hadOtherValues(p *plan.Plan, e *expr.Expr) bool {
 		e.Calls("format_time", changedFormat.MatchString) || e.Calls("parse_time", changedParse.MatchString) ||
 		strings.Contains(e.String(), "produce_time") && has(q.HadOtherProduceTime)):
 		return true
-	case old.falseKeys && (e.DividesDecimals() || e.ComputesWithTimes() || p.Unnests && p.HasStages() && e.ConvertsChanges()):
+	case old.falseKeys && (e.DividesDecimals() || e.ComputesWithTimes() ||
+		p.Unnests && p.HasStages() && e.ConvertsChanges()):
 		return true
 	}
 	return old.undecoded && e.RestoresBytes(p.Unnests)
