@@ -449,3 +449,25 @@ func TestUnparsableQueryLosesNothingUnasked(t *testing.T) {
 		})
 	}
 }
+
+// TestEditTakesTheRevision: a query that no fix has affected is not computed again because of what an edit adds.
+func TestEditTakesTheRevision(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const members = `"source":{"topic":"in","unnest":{"path":"l","as":"e"}},"select":{"*":true%s}`
+		r := withOldQueries(t, false, nil, named("q", fmt.Sprintf(members, "")))
+		r.alter(func(e *catalogue.Entry, _ *catalogue.IDs) { e.Stamp = catalogue.Stamp{PlanRevision: 1} })
+		m := r.start(func(c *manage.ManagerConfig) {
+			c.Require = func(_ context.Context, f feature.Feature) error { return feature.Oldest.Require(f) }
+		})
+		defer m.stop()
+		if _, err := m.Changes.Change(t.Context(), change.ByEdit, []byte(named("q", fmt.Sprintf(members, `,"e.p":"id"`)))); err != nil {
+			t.Fatal(err)
+		}
+		querytest.Append(t, r.bus, 0, `{"id":3,"l":[{"p":7}]}`)
+		settle()
+		if rows := m.rowsOf("q"); len(rows) != 1 || strings.Contains(rows[0], "7") {
+			t.Errorf("the rows are %s, and the status is %+v", rows, m.status("q"))
+		}
+	})
+}

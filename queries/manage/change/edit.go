@@ -198,6 +198,10 @@ func (s *Service) recordEdit(
 	}
 	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), q.KeptSQLPins(next)
 	e.Edited = true
+	if !q.NeedsUpgrade() { // the new spec has no old state, even if a fix would affect it
+		e.Stamp = catalogue.NewStamp(q.Semantics())
+		e.Inherited = q.Inherited
+	}
 	e.Reads, e.Tables, e.Places = next.Reads(), next.SourceTables(), next.Places()
 	if e.FirstDelays == nil && !slices.Equal(old.Delays(), next.Delays()) {
 		e.FirstDelays = old.Delays()
