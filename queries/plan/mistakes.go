@@ -63,6 +63,7 @@ func (p *Plan) NeedsMeanings() bool {
 		isCitext := func(path codecs.Path) bool { return slices.Contains(s.Described.Caseless, rowformat.ColumnName(path)) }
 		return s.Described != nil && s.SQLTable == nil && slices.ContainsFunc(s.Paths, isCitext)
 	}
-	return slices.ContainsFunc(p.Sources, readsCitext) ||
+	namesZone := p.query.Statement != nil && p.query.Statement.NamesZone
+	return slices.ContainsFunc(p.Sources, readsCitext) || namesZone || inheritsZone(p.query) ||
 		slices.ContainsFunc(p.query.All, func(q *Query) bool { return q.NeedsMeanings || q.QuotesPercent })
 }

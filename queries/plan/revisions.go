@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -13,29 +14,59 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// revisions lists the fixes that can change what state holds, by the revision that has brought them. Each fix reports
-// whether it affects a query. The first entry is revision 1. Package change brings the affected queries up to date.
-var revisions = [...][]func(*Query) bool{
-	{func(*Query) bool { return true }}, // all queries run with the same rules
+// fix is a change of the rules that can change what state holds.
+type fix struct {
+	affects func(*Query) bool
+	// conflict is set if the present rules would give wrong rows over the old state, and says why.
+	conflict string
+}
+
+// revisions lists the fixes by the revision that has brought them. The first entry is revision 1. Package change brings
+// the affected queries up to date.
+var revisions = [...][]fix{
+	{{affects: func(*Query) bool { return true }}}, // all queries run with the same rules
 	{
-		masksUnnestedArrays,
-		inheritsZone,
-		hasKeysWithMicroseconds,
-		emitsChangesByDefault,
-		storesOrderOfTimeTexts,
-		comparesCollatedTexts,
+		{affects: masksUnnestedArrays},
+		{affects: inheritsZone, conflict: `its windows were days in UTC, which it keeps if it names that time zone`},
+		{affects: hasKeysWithMicroseconds, conflict: "it has cut the times in its keys to milliseconds"},
+		{affects: emitsChangesByDefault},
+		{affects: storesOrderOfTimeTexts},
+		{affects: comparesCollatedTexts},
 	},
 }
 
 // Revision numbers the rules by which queries compute their state. Each version of a query stores it.
 const Revision = len(revisions)
 
+// fixesOf iterates over the fixes after a revision that affect q. A nil q stands for any query.
+func fixesOf(q *Query, since int) iter.Seq[fix] {
+	return func(yield func(fix) bool) {
+		for _, fixes := range revisions[min(since, Revision):] {
+			for _, f := range fixes {
+				if (q == nil || f.affects(q)) && !yield(f) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // IsAffected reports whether a revision after the given one affects q. A nil q stands for any query.
 func IsAffected(q *Query, since int) bool {
-	affects := func(is func(*Query) bool) bool { return q == nil || is(q) }
-	return slices.ContainsFunc(revisions[min(since, Revision):], func(fixes []func(*Query) bool) bool {
-		return slices.ContainsFunc(fixes, affects)
-	})
+	for range fixesOf(q, since) {
+		return true
+	}
+	return false
+}
+
+// Conflict says why q cannot continue the state that it has computed at a revision, or returns "".
+func Conflict(q *Query, since int) string {
+	for f := range fixesOf(q, since) {
+		if f.conflict != "" {
+			return f.conflict
+		}
+	}
+	return ""
 }
 
 // masksUnnestedArrays reports whether q may edit an unnested element beside a wildcard. That edits its array too, which
@@ -55,23 +86,27 @@ func hasKeysWithMicroseconds(q *Query) bool {
 	if q.Statement == nil {
 		return false
 	}
-	isFine := func(d *sqltable.Definition, t sqltype.Type) bool {
-		return d != nil && d.HasSchema && d.Options["envelope"] == nil && t.IsTime() && !t.Is(sqltype.Date)
-	}
-	hasFineKey := func(d *sqltable.Definition) bool {
-		return slices.ContainsFunc(d.Columns, func(c sqltable.Column) bool {
-			return isFine(d, c.Type) && slices.Contains(d.Key, c.Name)
-		})
-	}
 	tables := q.Statement.Tables
 	fineType := func(t *sql.Table, c *sql.Column) *codecs.Type {
-		if !isFine(tables.Definition(t), c.Type) {
+		if !hasMicroseconds(tables.Definition(t), c.Type) {
 			return nil
 		}
 		return c.Type.Codec()
 	}
-	return slices.ContainsFunc(tables.Found(), hasFineKey) ||
+	return slices.ContainsFunc(tables.Found(), HasMicrosecondsInKey) ||
 		q.Statement.GroupedValues(fineType, func(*codecs.Type) bool { return true }) != nil
+}
+
+// hasMicroseconds reports whether a column of a table, which may be nil, can have the microseconds of a schema.
+func hasMicroseconds(d *sqltable.Definition, t sqltype.Type) bool {
+	return d != nil && d.HasSchema && d.Options["envelope"] == nil && t.IsTime() && !t.Is(sqltype.Date)
+}
+
+// HasMicrosecondsInKey reports whether the key of a table has such a column, which revision 1 cuts to milliseconds.
+func HasMicrosecondsInKey(d *sqltable.Definition) bool {
+	return slices.ContainsFunc(d.Columns, func(c sqltable.Column) bool {
+		return hasMicroseconds(d, c.Type) && slices.Contains(d.Key, c.Name)
+	})
 }
 
 // emitsChangesByDefault reports whether q has running groups that it has never emitted.

@@ -106,6 +106,9 @@ func windowText(w *relation.Window) string {
 
 // inheritsZone reports whether a query has windows in the time zone of its input, where they used to be in UTC.
 func inheritsZone(q *Query) bool {
+	if q.Statement != nil {
+		return q.Statement.InheritsZone
+	}
 	inherits := func(c *relation.Calendar) bool { return c != nil && c.Inherited }
 	return slices.ContainsFunc(q.Tree(), func(stage *relation.Node) bool {
 		return slices.ContainsFunc(stage.Chain(), func(n *relation.Node) bool {

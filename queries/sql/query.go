@@ -95,6 +95,8 @@ type Query struct {
 	HasStar      bool          // a list of outputs has * or name.*
 	Subscription *Subscription // nil unless the statement reads subscribe()
 	Sets         []Setting     // the calls of set_config(), which the caller has to apply
+	InheritsZone bool          // windows of days are in the time zone of their table, which is not UTC
+	NamesZone    bool          // windows of days have a time zone as an argument
 	Momentary    bool          // the plan has values that hold only now, such as that of now()
 
 	planner logical.Planner

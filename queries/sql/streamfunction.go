@@ -124,6 +124,8 @@ func (l *level) withWindows(function string, table from, column, zone *ast.Node,
 	}
 	if relation.BeginsAtMidnight(cmp.Or(w.TumblingMs, w.EveryMs)) && t.Type.Base != sqltype.Timestamp {
 		w = logical.InZone(w, l.windowZone(function, at, zone))
+		l.bound.NamesZone = l.bound.NamesZone || zone != nil
+		l.bound.InheritsZone = l.bound.InheritsZone || zone == nil && w.Calendar != nil
 	} else if zone != nil {
 		placeOf(zone).misused(function, "a time zone applies only to windows of days over a timestamptz or an integer")
 	}

@@ -1,9 +1,12 @@
 package queries
 
 import (
+	"encoding/json"
+	"strings"
 	"testing"
 	"testing/synctest"
 
+	"leat/log/bus"
 	"leat/queries/querytest"
 	"leat/queries/stored/catalogue"
 )
@@ -56,6 +59,43 @@ func TestUpgradedQueriesHavePresentRules(t *testing.T) {
 				}
 				got := querytest.Records(t, r.bus, "out", 0)
 				querytest.WantRows(t, name, got[max(0, len(got)-len(c.want)):], c.want...)
+			})
+		}
+	}
+}
+
+// TestUpgradeOfDaysInAZone: open days in UTC are computed again as local days, or the query stops.
+func TestUpgradeOfDaysInAZone(t *testing.T) {
+	t.Parallel()
+	const columns = `"columns":{"id":"int","t":"bigint","v":"int"},"time_zone":"ZONE"`
+	for name, members := range map[string]string{
+		"spec": `"source":{"topic":"in","event_time":"t","time_zone":"ZONE"},"window":{"tumbling":"1d"},"emit":"changes",` +
+			`"aggregate":{"n":"sum(v)"},"select":{"s":"window_start","n":"n"}`,
+		"SQL over a table": `"tables":{"t":{"topic":"in","key":"id",` + columns + `}},` +
+			`"sql":"SELECT window_start AS s, sum(v) AS n FROM tumble(t, t, '1 day') GROUP BY 1"`,
+	} {
+		for _, isTrimmed := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				r := withOldQueries(t, isTrimmed, nil, named("q", strings.Replace(members, "ZONE", "Etc/UCT", 1)))
+				r.alter(func(e *catalogue.Entry, _ *catalogue.IDs) {
+					entry := strings.ReplaceAll(string(bus.EncodeDoc(e)), "Etc/UCT", "America/Chicago")
+					*e = catalogue.Entry{}
+					if err := json.Unmarshal([]byte(entry), e); err != nil {
+						t.Fatal(err)
+					}
+					e.Stamp, e.Zones = catalogue.Stamp{PlanRevision: 1}, nil
+				})
+				m := r.start()
+				defer m.stop()
+				settle()
+				querytest.Append(t, r.bus, 0, `{"id":3,"t":3,"v":100}`)
+				if isTrimmed && name == "spec" {
+					if s := m.status("q"); !strings.Contains(s.Error, "its windows were days in UTC") {
+						t.Errorf("the status is %+v", s)
+					}
+					return
+				}
+				m.wantTable("q", `{"s":-64800000,"n":111}`)
 			})
 		}
 	}

@@ -74,7 +74,7 @@ func (l Losses) seedOf(ctx context.Context, old, next table, saved *checkpoint.C
 		old.HadOtherProduceTime(old.plan.Sources[old.source]):
 		return s, errors.New("have been decoded in another way")
 	case old.HasRoundedKey(&old.plan.Sources[old.source]):
-		return s, errors.New("have rounded numbers in their keys")
+		return s, errors.New("have rounded numbers or times in their keys")
 	}
 	if s, err = old.StoredTable(old.plan, old.source); err == nil {
 		s.Source = next.source

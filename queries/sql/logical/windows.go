@@ -98,7 +98,7 @@ func InZone(w relation.Window, name string) relation.Window {
 		return w
 	}
 	text := func(ms int64) string { return fmt.Sprint(float64(ms)/float64((24*time.Hour).Milliseconds()), "d") }
-	w.Calendar = &relation.Calendar{Zone: zone, Inherited: true, Size: text(cmp.Or(w.TumblingMs, w.HoppingMs))}
+	w.Calendar = &relation.Calendar{Zone: zone, Size: text(cmp.Or(w.TumblingMs, w.HoppingMs))}
 	if w.EveryMs > 0 {
 		w.Calendar.Every = text(w.EveryMs)
 	}

@@ -18,6 +18,9 @@ import (
 // the spec is not valid with them.
 func (c *Catalogue) OldValuesConflict(ctx context.Context, q *Query, p, renewed *plan.Plan) string {
 	old := q.decodeStamp()
+	if conflict := plan.Conflict(q.Parsed, old.revision); conflict != "" {
+		return conflict
+	}
 	for i, source := range q.Parsed.Topics() {
 		switch {
 		case q.HasRawValues(source) && p.Sources[i].ReadsConvertedValues(ctx, c.topics):

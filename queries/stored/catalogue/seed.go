@@ -48,8 +48,12 @@ func (q *Query) HasRoundedCells(s *plan.Source) bool {
 	return q.decodeStamp().roundedJSON && s.SQLTable != nil && s.SQLTable.ExactPaths(s.Paths) != nil
 }
 
-// HasRoundedKey reports whether that is so for the key of a table, so that a later record would miss its row.
+// HasRoundedKey reports whether the stored keys of a table may have rounded numbers or times, so that a later record
+// would miss its row.
 func (q *Query) HasRoundedKey(table *plan.Source) bool {
+	if table.SQLTable != nil && q.decodeStamp().revision < 2 && plan.HasMicrosecondsInKey(table.SQLTable) {
+		return true
+	}
 	if !q.HasRoundedCells(table) {
 		return false
 	}
