@@ -127,6 +127,12 @@ func (p *Plan) comparedTypes() []*sqltype.UserType {
 	return p.query.Statement.Compared
 }
 
+// DependsOnUserTypes reports whether a statement compares or returns an enum or a citext.
+func (p *Plan) DependsOnUserTypes() bool {
+	s := p.query.Statement
+	return s != nil && len(s.Compared)+len(s.UserTypes) > 0
+}
+
 // PresentLabels returns the current descriptions of the user types that the plan compares, keyed by their IDs in the
 // plan. It omits other enums, because ChangeOfTables does not check whether their labels have kept their order.
 func (p *Plan) PresentLabels(present spec.PinnedTables) map[string]*sqltype.UserType {

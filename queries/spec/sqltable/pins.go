@@ -270,13 +270,6 @@ func (p *Pins) WithUserTypes(before, after *spec.Writer) *Pins {
 	return next
 }
 
-// HasUserTypes reports whether one of the tables has an enum or a citext.
-func (p *Pins) HasUserTypes() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(p.Tables)), func(d *Definition) bool {
-		return len(d.UserTypes) > 0
-	})
-}
-
 // HasStages reports whether one of the tables is a member of "with". p may be nil.
 func (p *Pins) HasStages() bool {
 	return p != nil && slices.ContainsFunc(slices.Collect(maps.Values(p.Tables)), func(d *Definition) bool {

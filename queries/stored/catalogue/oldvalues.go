@@ -34,7 +34,7 @@ func (c *Catalogue) OldValuesConflict(ctx context.Context, q *Query, p, renewed 
 	if old.noTimeUnits && renewed.SQLPins().HasTimeUnits() {
 		return "release 0.5 has taken all integer times for milliseconds"
 	}
-	if old.noUserTypes && (renewed == p || renewed.SQLPins().HasUserTypes()) {
+	if old.noUserTypes && (renewed == p || renewed.DependsOnUserTypes()) {
 		return "it has compared enums and citext as text, or its statement is no longer valid"
 	}
 	differs := func(n *relation.Node) bool { return hadOtherState(p, n) }
