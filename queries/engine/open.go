@@ -79,6 +79,7 @@ func (j *Job) build(ctx context.Context) error {
 	}
 	j.repeatLateDrops(built.TemporalJoins)
 	built.Hashes.Job, built.Hashes.Unsaved = j.store.Saved.Generation, func() bool { return j.lacks(feature.Changes) }
+	*built.PlainTimes = func() bool { return j.lacks(feature.Meanings) }
 	j.workers.readAhead = newReadAhead(ctx, &j.flow, &j.state.Keyed)
 	j.flow.setOperators(ctx, &built, j.workers.readAhead)
 	j.state.Open(&built, j.flow.crew, j.options.forState(j.plan))

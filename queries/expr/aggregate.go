@@ -52,6 +52,8 @@ type Aggregate struct {
 	Constant  codecs.Value // Param or Separator as it is written
 	// ByTime means that Ordered may have times in text, see OrderByTime.
 	ByTime bool
+	// StoresPlainTimes is the argument isPlain of OrderByTime.
+	StoresPlainTimes func() bool
 }
 
 // ParseAggregate parses fn(expr), fn(expr, x) or fn(). An unknown function is not an error: then only Fn is set.

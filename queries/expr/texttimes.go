@@ -162,10 +162,16 @@ func (a *Aggregate) Ordered() *Expr {
 }
 
 // OrderByTime makes an aggregate that chooses its result by an order sort the times in text by their ranks.
-func OrderByTime(s *aggregates.Spec) {
+// While isPlain returns true, it stores no rank in a value that it may return. isPlain may be nil.
+func OrderByTime(s *aggregates.Spec, isPlain func() bool) {
 	switch {
 	case choosesByOrder(s.Fn):
-		s.Arg = convertingTimes(s.Arg, sortableTime)
+		s.Arg = convertingTimes(s.Arg, func(v codecs.Value) codecs.Value {
+			if !mayBeTime(v.Kind, v.Str) || isPlain != nil && isPlain() {
+				return v
+			}
+			return sortableTime(v)
+		})
 		s.Result = func(v codecs.Value) (codecs.Value, error) { return restoreTimes(v), nil }
 	case s.By != nil:
 		s.By = convertingTimes(s.By, ranker(nil))

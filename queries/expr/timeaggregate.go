@@ -58,7 +58,7 @@ func (a *Aggregate) Spec() aggregates.Spec {
 	}
 	s.Arg = arg.argument()
 	if a.ByTime {
-		OrderByTime(&s)
+		OrderByTime(&s, a.StoresPlainTimes)
 	}
 	return s
 }

@@ -63,6 +63,9 @@ type Pipeline struct {
 	Silences []Silence
 	// Hashes has the settings by which unchanged rows are recognized. The job completes them.
 	Hashes *operators.RowHashes
+	// PlainTimes says whether a node may have to continue the job that would emit the ranks in the state of min and max,
+	// see expr.OrderByTime. The job sets the function.
+	PlainTimes *func() bool
 	// Gathers is the aggregation node that should receive changes while the query catches up, or 0 if there is none.
 	Gathers int
 	// Eager lists the nodes that should emit their changes at once, so that the changes need not be buffered.
@@ -120,6 +123,7 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 	}
 	b.Graph, b.Origins, b.Tables = dataflow.NewGraph(inputs...), map[string]Origin{}, make([]*tables.Table, b.total)
 	b.Hashes = &operators.RowHashes{Salt: uint64(p.last().names.Resends)}
+	b.PlainTimes = new(func() bool { return false })
 	b.patterns = map[string]*pattern.Pattern{}
 	for _, s := range p.stages {
 		if err := b.addStage(s); err != nil {
@@ -195,4 +199,14 @@ func (b *builder) firstLane(source int) (lane int) {
 		lane += before.Count
 	}
 	return lane
+}
+
+// storesPlainTimes returns expr.Aggregate.StoresPlainTimes for the current stage. A table withdraws a value as it has
+// added it, so the form of its values never changes.
+func (b *builder) storesPlainTimes() func() bool {
+	if b.stage.rows.OverTables() {
+		return nil
+	}
+	isPlain := b.PlainTimes
+	return func() bool { return (*isPlain)() }
 }

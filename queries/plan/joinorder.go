@@ -147,7 +147,7 @@ func (j *joinStep) needsNoOrder(s *stage) bool {
 		switch next := next.(type) {
 		case *filter, *lookup:
 		case *groupStep:
-			specs, _ := next.specs(s, s.layout) // groupStep.build reports the errors
+			specs, _ := next.specs(s, s.layout, nil) // groupStep.build reports the errors
 			list, err := aggregates.Compile(specs)
 			return err == nil && list.InAnyOrder() && j.fitsPanesOf(next.Window)
 		default:

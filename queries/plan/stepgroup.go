@@ -155,7 +155,7 @@ func (g *groupStep) operator(
 			types[i] = t
 		}
 	}
-	specs, err := g.specs(b.stage, b.layout)
+	specs, err := g.specs(b.stage, b.layout, b.storesPlainTimes())
 	if err != nil {
 		return nil, b.plan.Misfit(err)
 	}
@@ -189,10 +189,11 @@ func (g *groupStep) operator(
 }
 
 // specs returns all aggregates that are computed for a group. They refer to positions in the ungrouped rows.
-func (g *groupStep) specs(s *stage, l layout) ([]aggregates.Spec, error) {
+func (g *groupStep) specs(s *stage, l layout, plainTimes func() bool) ([]aggregates.Spec, error) {
 	specs := make([]aggregates.Spec, len(g.aggregates))
 	for i, a := range g.aggregates {
 		a.Arg, a.By, a.Filter = l.expr(a.Arg), l.expr(a.By), l.expr(a.Filter)
+		a.StoresPlainTimes = plainTimes
 		specs[i] = a.Spec()
 	}
 	return s.inPlaces(append(specs, g.writtenKeys(l)...))

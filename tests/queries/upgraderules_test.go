@@ -6,7 +6,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/internal/feature"
 	"leat/log/bus"
+	"leat/queries/manage"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/stored/catalogue"
 )
@@ -98,5 +101,29 @@ func TestUpgradeOfDaysInAZone(t *testing.T) {
 				m.wantTable("q", `{"s":-64800000,"n":111}`)
 			})
 		}
+	}
+}
+
+// TestTimesInStateBesideOlderNodes: an older node would emit the rank that max stores before a time.
+func TestTimesInStateBesideOlderNodes(t *testing.T) {
+	t.Parallel()
+	for version, hasRanks := range map[feature.Version]bool{feature.Oldest: false, feature.Latest: true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := querytest.Bus(t, []string{`{"t":1,"at":"2026-03-05T09:00:00Z"}`})
+			m := startManager(t, b, "one", func(c *manage.ManagerConfig) {
+				c.Version = func() feature.Version { return version }
+			})
+			defer m.stop()
+			m.create(named("q", timedIn+`,"window":{"tumbling":10},"aggregate":{"last":"max(at)"}`))
+			settle()
+			q, err := m.catalogue.Find("q")
+			if err != nil {
+				t.Fatal(err)
+			}
+			state := strings.Join(querytest.Records(t, b, output.State.Topic(q.ID), 0), "")
+			if !strings.Contains(state, "2026-03-05T09:00:00Z") || strings.Contains(state, "@@") != hasRanks {
+				t.Errorf("at version %s, the state is %q", version, state)
+			}
+		})
 	}
 }

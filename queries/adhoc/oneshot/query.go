@@ -210,7 +210,7 @@ func (p parser) aggregates(q *Query, list *spec.Node, names *expr.Fields) {
 			call.By = of(a.By)
 		}
 		if !aggregates.Named(a.Fn).Numbers {
-			expr.OrderByTime(&call)
+			expr.OrderByTime(&call, nil)
 		}
 		q.names, q.calls = append(q.names, a.Name), append(q.calls, call)
 	}
