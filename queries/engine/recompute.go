@@ -75,8 +75,10 @@ func (j *Job) recompute(ctx context.Context) error {
 
 // readAgainTo rereads all partitions up to their offsets in target (phase 1).
 func (j *Job) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) error {
-	j.flow.passesLateRows = true
-	defer func() { j.flow.passesLateRows = j.transient }()
+	// What has been committed without a row cannot stop at it any more.
+	strictness := j.flow.strictness
+	j.flow.passesLateRows, j.flow.strictness = true, nil
+	defer func() { j.flow.passesLateRows, j.flow.strictness = j.transient, strictness }()
 	readers := j.flow.sources.Readers
 	for _, p := range readers {
 		p.Until = new(target.Sources[p.Input].Partitions[p.Partition].Offset)
