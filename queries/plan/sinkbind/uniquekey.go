@@ -134,8 +134,12 @@ func (b *binder) keyAdvice(to *sink.Sink, keyIndexes []int, missingIndex int) st
 	identity := b.query.Identity()
 	switch {
 	case identity[missingIndex].Name == relation.UnionEntry:
+		var keys []string
+		for _, key := range to.Keys {
+			keys = append(keys, fmt.Sprintf("%q", key.Text))
+		}
 		return fmt.Sprintf(`, which is not an output field: several tables of the union may have that key, so add `+
-			`"group_by": [%q] and aggregates`, to.Keys[0].Text)
+			`"group_by": [%s] and aggregates`, strings.Join(keys, ", "))
 	case identity[missingIndex].Name == relation.Rank:
 		return fmt.Sprintf(`, which is not an output field: if the field is unique, read the source as a table with `+
 			`"table": {"key": %q}`, to.Keys[0].Text)
