@@ -17,7 +17,8 @@ func (r *Records) refuseDeletion(b *dataflow.Batch, row int) error {
 		return nil
 	}
 	return fault.New(fault.Unprocessable, "row_failed", `topic %q, offset %d: %s. Make "key" the fields of that key, or `+
-		`add "on_error": {"topic": "rejected"} to go on without such deletions`, r.Topic, b.Offsets[row], unmatchedDeletion)
+		`go on without such deletions: add "on_error": {"topic": "rejected"}, or give a table in SQL bad_records = 'skip'`,
+		r.Topic, b.Offsets[row], unmatchedDeletion)
 }
 
 // UnknownValue returns the error for a column that Debezium has left out of a record, and whose value no later record
