@@ -25,6 +25,8 @@ type Records struct {
 	// OfSource says that a source has written the records. Their keys identify the rows of its table and have one
 	// spelling, only an empty record deletes a row, and no value is a placeholder.
 	OfSource bool
+	// Whole says that the records are the rows of another query's table, so that no value is a placeholder either.
+	Whole bool
 	// Rewritten says that a row is deleted if its member debezium.DeletedMember is true.
 	Rewritten bool
 	// ExactKeys says that all digits of the numbers in the keys of records count, see recordkey.Key.Exact.
@@ -173,7 +175,7 @@ func (r *reader) envelope(record []byte) *codecs.Columns {
 
 // mayHaveUnchanged is a quick test. If it is false, no value that the query reads depends on a placeholder.
 func (r *reader) mayHaveUnchanged(b *dataflow.Batch, row int) bool {
-	if r.OfSource {
+	if r.OfSource || r.Whole {
 		return false
 	}
 	suspect := !r.onlyColumns

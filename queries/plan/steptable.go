@@ -150,6 +150,7 @@ func (s *stage) records(source int) tables.Records {
 	r := tables.Records{
 		Topic: from.Topic, Paths: from.Paths, Op: -1, Rows: from.DecoderOf, Envelopes: from.EnvelopeDecoder,
 		KeyFormat: from.KeyFormat, Flat: !from.Debezium || from.Options.Flat,
+		Whole: from.Writer != nil && from.Writer.OfTables && from.Writer.Table,
 	}
 	if r.OfSource = from.Described != nil; r.OfSource {
 		return r
