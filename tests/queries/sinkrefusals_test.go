@@ -13,7 +13,7 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-const withErrorTopic = `,"on_error":{"topic":"q_errors"}`
+const withErrorTopic = `,"on_error":{"topic":"q.errors"}`
 
 // newRefusalScene has JSON in "in", and a schema with a long for "out".
 func newRefusalScene(t *testing.T) *passScene {
@@ -36,7 +36,7 @@ func (s *passScene) wantSink(written, skipped int, waits bool) {
 	status := s.status("q")
 	got := status.Sinks[0]
 	if int(got.Written) != written || int(got.Skipped) != skipped || strings.Contains(got.Error, "is refused") != waits ||
-		waits && (len(status.Waiting) != 1 || !strings.Contains(status.Waiting[0].Advice, `{"topic": "q_errors"}`)) {
+		waits && (len(status.Waiting) != 1 || !strings.Contains(status.Waiting[0].Advice, `{"topic": "q.errors"}`)) {
 		s.t.Errorf("want %d written and %d skipped: %+v, %+v", written, skipped, got, status.Waiting)
 	}
 }
@@ -62,7 +62,7 @@ func TestSinksWaitAtARefusedRow(t *testing.T) {
 			s.wantSink(1, 0, true)
 			s.mustEdit(named("q", jsonInput+c.sink+withErrorTopic))
 			s.wantSink(2, 1, false)
-			if letters := querytest.Records(t, s.bus, "q_errors", 0); len(letters) != 1 {
+			if letters := querytest.Records(t, s.bus, "q.errors", 0); len(letters) != 1 {
 				t.Errorf("the dead letters are %q", letters)
 			}
 		})
@@ -91,7 +91,7 @@ func TestFilesWaitAtAValueThatBreaksItsType(t *testing.T) {
 		s.mustEdit(named("q", query+withErrorTopic))
 		s.wantSink(2, 2, false)
 		l.want(t, `q/k=a/q-0 {"n":1}`, `q/k=a/q-0 {"n":4}`)
-		if letters := querytest.Records(t, b, "q_errors", 0); len(letters) != 2 {
+		if letters := querytest.Records(t, b, "q.errors", 0); len(letters) != 2 {
 			t.Errorf("the dead letters are %q", letters)
 		}
 	})

@@ -219,7 +219,7 @@ func sinkWait(query Subject, to sink.Sink, err error) Wait {
 		w.Advice = checkCluster
 	case f != nil && f.Code == sink.CodeRefused:
 		w.Advice = fmt.Sprintf("change the target so that it takes the row, or turn such rows into dead letters: add %s "+
-			"with %s", errorTopicOption(query), query.Edit())
+			"with %s", query.OnError(), query.Edit())
 	case kind == fault.DiskFull:
 		w.Advice = freeDisk
 	case kind == fault.Exhausted && to.Namespace != "":
@@ -227,14 +227,6 @@ func sinkWait(query Subject, to sink.Sink, err error) Wait {
 	}
 	w.Advice += "; the sink then continues by itself"
 	return w
-}
-
-// errorTopicOption returns the option that copies the dead letters of a query to a topic.
-func errorTopicOption(query Subject) string {
-	if query.IsSQL {
-		return query.Spell(advice.Set("on_error.topic", query.Name+"_errors"))
-	}
-	return fmt.Sprintf(`"on_error": {"topic": %q}`, query.Name+"_errors")
 }
 
 // phaseWait describes a job that has been in a phase for some time. ok is false if that time is normal.
