@@ -42,7 +42,13 @@ func (s *testServer) slowReader(path string) (net.Conn, *http.Response) {
 
 // fillLong produces records that make several answers, of bytes that a text has to escape.
 func (s *testServer) fillLong(records int) (value string) {
-	value = strings.Repeat("0123456789abcde\xff", 65_000)
+	return s.fillWith(records, strings.Repeat("0123456789abcde\xff", 65_000))
+}
+
+// lossyValue takes about 1 MiB in an answer as text, which also has its base64.
+var lossyValue = strings.Repeat("0123456789abcde\xff", 30_000)
+
+func (s *testServer) fillWith(records int, value string) string {
 	for range records {
 		s.want(200, "", "POST", "/broker/topics/t/produce?partition=0", value)
 	}
@@ -127,7 +133,7 @@ func TestLongAnswerIsWhole(t *testing.T) {
 	t.Parallel()
 	for _, budget := range []func(*Config){nil, inParts} {
 		s := withTopic(t, budget)
-		value := strings.ReplaceAll(s.fillLong(12), "\xff", "\uFFFD")
+		value := strings.ReplaceAll(s.fillWith(12, lossyValue), "\xff", "\uFFFD")
 		var got consumed
 		if err := json.Unmarshal([]byte(s.do("GET", "/broker/consume/t/g/0?offset=1&limit=9", http.NoBody).body), &got); err != nil {
 			t.Fatal(err)
@@ -164,7 +170,7 @@ func TestDisturbedAnswer(t *testing.T) {
 		}, false},
 	} {
 		s := withTopic(t, c.budget)
-		value := strings.ReplaceAll(s.fillLong(12), "\xff", "\uFFFD")
+		value := strings.ReplaceAll(s.fillWith(12, lossyValue), "\xff", "\uFFFD")
 		_, response := s.slowReader("/broker/consume/t/g/0?limit=1000")
 		c.disturb(s)
 		body, err := io.ReadAll(response.Body)

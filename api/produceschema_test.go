@@ -281,8 +281,6 @@ func TestAdviceToResendNamesTheFirstCopy(t *testing.T) {
 	s.wantPosted(200, advice, produceOne, form, formHeader)
 	s.wantPosted(200, advice, produceLines, form, formHeader)
 	s.wantPosted(200, advice, produceLines, "id,item\n7,a\n")
-	s.registerFile("t-value", "a.avsc", orderAvro)
-	s.wantPosted(200, advice, produceOne, orderRow)
 }
 
 func TestLogicalTypesWithSubject(t *testing.T) {

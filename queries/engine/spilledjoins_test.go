@@ -105,14 +105,20 @@ func TestSpilledJoinOfOneInstant(t *testing.T) {
 }
 
 // addChange adds an event of Debezium for a row of the right table: a deletion, an update that leaves s out, or a row.
-func (in *joinInput) addChange(at, key int) {
+func (in *joinInput) addChange(at, key int, validUntil map[int]int) {
 	in.id++
 	op, before, after := "u", "null", fmt.Sprintf(`{"id":%d,"t":%d,"k":%d,"s":"text %[1]d"}`, in.id, at, key)
 	switch in.random.IntN(6) {
 	case 0:
 		op, before, after = "d", fmt.Sprintf(`{"k":%d}`, key), "null"
 	case 1, 2:
-		after = fmt.Sprintf(`{"id":%d,"t":%d,"k":%d,"s":"__debezium_unavailable_value"}`, in.id, at, key)
+		if at < validUntil[key] { // without an earlier row, the query would stop
+			after = fmt.Sprintf(`{"id":%d,"t":%d,"k":%d,"s":"__debezium_unavailable_value"}`, in.id, at, key)
+		}
+	}
+	validUntil[key] = at + 100
+	if op == "d" {
+		delete(validUntil, key)
 	}
 	in.add("right", key%2, fmt.Appendf(nil, `{"k":%d}`, key),
 		fmt.Appendf(nil, `{"op":%q,"before":%s,"after":%s,"source":{"ts_ms":%d},"ts_ms":%[4]d}`, op, before, after, at))
@@ -123,9 +129,9 @@ func TestSpilledTableOfDebezium(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const keys, start = 100, 1_700_000_000_000
-	in := newJoinInput(t)
+	in, validUntil := newJoinInput(t), map[int]int{}
 	for i := range 3000 {
-		in.addChange(start+i/2, in.random.IntN(keys))
+		in.addChange(start+i/2, in.random.IntN(keys), validUntil)
 		in.add("left", i%2, nil, fmt.Appendf(nil, `{"id":%d,"t":%d,"k":%d}`, i, start+i/2, in.random.IntN(keys)))
 	}
 	fields := joinOfTopics(`"type":"left"`, `,"table":{"envelope":"debezium","ttl":100}`)

@@ -30,6 +30,9 @@ func TestAdviceOnTimes(t *testing.T) {
 			continue
 		}
 		expression := found[len(found)-1] // that of a dead letter follows the warning
+		if len(value) == len("yyyyMMddHHmmss") && strings.Contains(first.err, "with HHmmss in the format") {
+			expression = strings.Replace(expression, "yyyyMMdd'", "yyyyMMddHHmmss'", 1)
+		}
 		if got := runWith(expression); !strings.Contains(got.out, fmt.Sprint(`"window_start":`, want)) || strings.Contains(got.err, "warning") {
 			t.Errorf("%s with %s: %s%s", value, expression, got.out, got.err)
 		}

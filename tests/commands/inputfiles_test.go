@@ -67,7 +67,7 @@ func TestArchiveIsReadBack(t *testing.T) {
 	for name, format := range sinks {
 		for prefix, table := range map[string]string{"stream_": "", "table_": `,"table":{"key":"id"}`} {
 			c.MustStart(t, fmt.Appendf(nil, `{"name":%q,"source":{"topic":"in"%s},"sink":{"files":"lake",%s,"every":"10ms",`+
-				`"partition_by":["city","year","zip"]}}`, prefix+name, table, format))
+				`"partition_by":["city","year","zip"]},"on_error":{"topic":"errors"}}`, prefix+name, table, format))
 		}
 	}
 	spec := filepath.Join(dir, "spec.json")

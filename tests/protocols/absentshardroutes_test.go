@@ -135,7 +135,7 @@ func keyTrials() []routeTrial {
 }
 
 func queryTrials() []routeTrial {
-	const spec = `{"name":"delays","source":{"topic":"flights","event_time":"t"},
+	const spec = `{"name":"delays","source":{"topic":"flights","event_time":"t","max_out_of_orderness":"0s"},
 		"lookup":{"kv":"app","key":"carrier","as":"airline"},"group_by":["carrier"],"window":{"tumbling":"1m"},
 		"aggregate":{"flights":"count()","name":"max(airline.name)"},"sink":{"topic":"counts"}}`
 	return []routeTrial{

@@ -148,7 +148,8 @@ func TestMessagesOfSources(t *testing.T) {
 	n.expect("/sql", `CREATE TABLE orders (id int PRIMARY KEY, cents int, t text GENERATED ALWAYS AS (record_type()))
 		WITH (topic = 'e', message = 'Order'); CREATE VIEW types AS SELECT id, record_type() t FROM e`)
 	n.sql(`SELECT * FROM orders WHERE id = 2`, `[{"id":2,"cents":7,"t":"shop.Order"}]`)
-	n.sql(`SELECT sum(cents) FROM amounts`, `"sum":12`)
+	n.sql(`SELECT sum(cents) FROM amounts`, `which the query would mix`)
+	n.sql(`SELECT sum(cents) FROM amounts WHERE record_type() = 'shop.Order'`, `"sum":12`)
 	n.sql(`SELECT record_type(), count(*) FROM e GROUP BY 1`, `{"record_type":"shop.Order","count":2}`)
 	n.sql(`SELECT * FROM e WHERE record_type() = 'shop.Refund'`, `[{"id":2,"why":"late"}]`)
 	n.sql(`SELECT t FROM e JOIN types USING (id) WHERE id = 1`, `[{"t":"shop.Order"}]`)
@@ -165,7 +166,7 @@ func TestMessagesOfSources(t *testing.T) {
 	n.query(`"source":{"topic":"bare"}`, `[{"a":7}]`)
 	n.query(`"source":{"topic":"bare","message":"B"}`, `[{"b":7}]`)
 	n.send("bare", "e-value", "Refund", `{}`)
-	n.expect("/sql", `SELECT count(*) FROM bare`, "count as shop.Refund instead of A")
+	n.expect("/sql", `SELECT * FROM bare`, "count as shop.Refund instead of A")
 }
 
 func TestMessagesOfSinks(t *testing.T) {

@@ -44,7 +44,7 @@ func TestViewKnowsTypes(t *testing.T) {
 		"where at > '2026-03-05 09:00Z'":         {Filter: "at > '2026-03-05 09:00'"},
 		"where at = '2026-03-05 10:00:00+01:00'": {Filter: "at == '2026-03-05 10:00:00+01:00'"},
 		"where note = '2026-03-05 09:00'":        {Filter: "note == '2026-03-05 09:00'"},
-		"where n * 3 = 0.3":                      {Filter: "n * 3 == 0.3"},
+		"where n * 3 = 0.3":                      {Filter: "try(n * 3 == 0.3, false)"},
 		"where n = 12345678901234567890.12":      {Filter: "n == decimal('12345678901234567890.12')"},
 	} {
 		want := database.Query(t, "select string_agg(id::text, ' ') from (select id from t "+sql+") rows")

@@ -122,6 +122,7 @@ func TestReadingAQueryIsLikeAStage(t *testing.T) {
 
 func compareWithStage(t *testing.T, writer, reader string, table bool) {
 	b, r := querytest.Bus(t, nil, nil), rand.New(rand.NewPCG(1, 2))
+	writer = strings.ReplaceAll(writer, `"event_time":`, `"max_out_of_orderness":"0s","event_time":`)
 	m := startManager(t, b, "one")
 	m.create(named("w", writer))
 	m.create(named("early", reader))

@@ -39,7 +39,7 @@ func (n *node) create(spec string) {
 func TestStatusAndRejects(t *testing.T) {
 	t.Parallel()
 	n := start(t, Limits{})
-	n.want(`CREATE TABLE t (at timestamptz, v int) WITH (event_time = 'at');
+	n.want(`CREATE TABLE t (at timestamptz, v int) WITH (event_time = 'at', max_out_of_orderness = '0s');
 		INSERT INTO t VALUES ('2020-01-03', 1), ('2020-01-01', 0)`, "INSERT 0 2")
 	n.produce("t", nil, "caf\xe9\x00é")
 	n.want(`CREATE MATERIALIZED VIEW m AS SELECT count(*) FROM tumble(t, at, '1 day') GROUP BY window_start;
@@ -88,7 +88,7 @@ func TestLeatCatalogShowsWhatTheTokenCovers(t *testing.T) {
 	t.Parallel()
 	n := start(t, Limits{})
 	for _, schema := range []string{"shop", "staff"} {
-		n.want(fmt.Sprintf(`CREATE TABLE %s.t (at timestamptz, v int) WITH (event_time = 'at');
+		n.want(fmt.Sprintf(`CREATE TABLE %s.t (at timestamptz, v int) WITH (event_time = 'at', max_out_of_orderness = '0s');
 			INSERT INTO %[1]s.t VALUES ('2020-01-03', 1), ('2020-01-01', 1), (NULL, 1);
 			CREATE MATERIALIZED VIEW %[1]s.m AS SELECT count(*) FROM tumble(%[1]s.t, at, '1 day') GROUP BY window_start;
 			TABLE %[1]s.m`, schema), "SELECT 0…")
