@@ -39,9 +39,9 @@ func TestAdviceOnTimes(t *testing.T) {
 	}
 }
 
-// TestWarningsOfFiles checks that every command that reads CSV warns about an ambiguous number, and accepts the flag
-// that the warning suggests.
-func TestWarningsOfFiles(t *testing.T) {
+// TestAdviceOnFiles checks that every command that reads CSV refuses an ambiguous number, and accepts the flag
+// that the error suggests.
+func TestAdviceOnFiles(t *testing.T) {
 	t.Parallel()
 	env := map[string]string{"LEAT_SERVER": start(t, t.TempDir()).URL}
 	table, spec := writeFile(t, "t.csv", "item;qty\nA;1.204\n"), writeFile(t, "q.json", `{"name":"q","source":{"topic":"t"}}`)
@@ -51,7 +51,7 @@ func TestWarningsOfFiles(t *testing.T) {
 	} {
 		for advised, flags := range map[bool][]string{true: nil, false: {"--decimal", ","}} {
 			got := leat(t, "", env, append(line, flags...)...)
-			if got.exit != exitOK || strings.Contains(got.out+got.err, "add --decimal ,") != advised {
+			if (got.exit != exitOK) != advised || strings.Contains(got.out+got.err, "--decimal ,") != advised {
 				t.Errorf("%s %s: %+v", line, flags, got)
 			}
 		}
@@ -84,11 +84,11 @@ func TestAdviceOnUnboundedGroups(t *testing.T) {
 	const spec = `{"name":"q%d","source":{"topic":"t"},"group_by":["k"],"aggregate":{"n":"count()"}%s}`
 	refused := leat(t, fmt.Sprintf(spec, 0, ""), nil, "query", "create", "-f", "-", "--server", n.url)
 	members := regexp.MustCompile(`"\w+": "\w+"`).FindAllString(refused.err, -1)
-	if len(members) != 3 {
+	if len(members) != 2 {
 		t.Fatalf("no advice: %+v", refused)
 	}
-	for i, limit := range members[1:] {
-		n.request("POST", "/queries", fmt.Sprintf(spec, i, ","+members[0]+","+limit))
+	for i, limit := range members {
+		n.request("POST", "/queries", fmt.Sprintf(spec, i, ","+limit))
 		if got := n.sql(fmt.Sprint("SELECT n FROM q", i)); got.out != "n\n1\n" {
 			t.Errorf("with %s: %+v", limit, got)
 		}

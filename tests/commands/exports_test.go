@@ -118,8 +118,8 @@ func TestViewWarnings(t *testing.T) {
 	d.do("", "topic create in --partitions 1")
 	d.do(`{"at":"2024-03-05T10:00:00Z","city":"York"}`+"\n"+`{"at":"2024-03-05T10:05:00Z","city":"York"}`, "produce in -f -")
 	const counts = `"source":{"topic":"in","event_time":"at"},"aggregate":{"n":"count()"}`
-	d.do(`{"name":"total",`+counts+`,"max_disk_bytes":"1GiB"}`, "query create -f -")
-	d.do(`{"name":"groups",`+counts+`,"group_by":["city"],"max_disk_bytes":"1GiB"}`, "query create -f -")
+	d.do(`{"name":"total",`+counts+`,"emit":"final","max_disk_bytes":"1GiB"}`, "query create -f -")
+	d.do(`{"name":"groups",`+counts+`,"group_by":["city"],"emit":"final","max_disk_bytes":"1GiB"}`, "query create -f -")
 	d.do(`{"name":"q",`+counts+`,"group_by":["city"],"window":{"tumbling":"1m"}}`, "query create -f -")
 	d.await("q", 1)
 	c := nodetest.Dial(t, d.url)

@@ -110,7 +110,7 @@ func TestFaultsWeather(t *testing.T) {
 		} {
 			name := kind + "_" + w.name
 			c.MustStart(t, fmt.Appendf(nil, `{"name":%q,"join":{"type":%q,"on":[["origin","origin"]],"window":%s,
-				"left":{%s,"event_time":"dep"},"right":{%s,"event_time":"time"}},
+				"left":{%s,"event_time":"dep","max_ahead":"36500d"},"right":{%s,"event_time":"time","max_ahead":"36500d"}},
 				"select":{"origin":"left.origin ?? right.origin","flight":"left.flight","dep":"left.dep","time":"right.time","wind":"right.wind_dir"}}`,
 				name, kind, w.window, topics[0].source, topics[1].source))
 			want[name] = yearJoin(t, db, kind, w.condition, topics)

@@ -344,7 +344,8 @@ func TestSQLUnpacksAnyOnlyToReadInside(t *testing.T) {
 	if got, want := n.sink(`"sql":"SELECT * FROM f"`, "o", `"format":"protobuf"`), n.first("f"); got[5:] != want[5:] {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	n.sink(`"source":{"topic":"f"},"filter":"all(more, (#.kg ?? 1) > 0)"`, "p", `"format":"protobuf"`, "the fields inside an Any")
+	n.expect("/queries", `{"name":"p","source":{"topic":"f"},"filter":"all(more, (#.kg ?? 1) > 0)",
+		"sink":{"topic":"p","format":"protobuf"}}`, "it has a union of several records")
 }
 
 func TestLostTypesOfTheChosenMessage(t *testing.T) {
