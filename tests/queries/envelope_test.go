@@ -174,9 +174,9 @@ func TestTypedSteps(t *testing.T) {
 			{`"source":{"topic":"in","envelope":"debezium","event_time":"created"},` + daily, days},
 			{`"source":{"topic":"in","envelope":"debezium","event_time":"due * 86400000"},` + daily, days},
 			{`"source":{"topic":"in","envelope":"debezium","event_time":"created","event_time_unit":"us","time_zone":"-12:00"},` +
-				daily, days},
+				daily, `{"day":"2024-03-05T12:00:00.000Z"} {"day":"2024-03-06T12:00:00.000Z"}`},
 			{`"source":{"topic":"in","envelope":"debezium","event_time":"created","time_zone":"-12:00"},` + daily,
-				`{"day":"2024-03-06T00:00:00.000Z"} {"day":"2024-03-07T00:00:00.000Z"}`},
+				`{"day":"2024-03-05T12:00:00.000Z"} {"day":"2024-03-06T12:00:00.000Z"}`},
 			{`"source":{"topic":"in","envelope":"debezium","event_time":"created"},"filter":"was != nil",` +
 				`"lag":{"by":["1"],"values":{"was":"due"},"within":"7d"},"select":{"was":"was","days":"due - was"}`,
 				`{"was":"2024-03-05","days":1}`},

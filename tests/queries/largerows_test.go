@@ -68,7 +68,7 @@ func TestEveryRowIsReadable(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := startManager(t, querytest.Bus(t, strings.Split(c.record, "\n")), "one")
 				defer m.stop()
-				m.create(`{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},` + c.query + `}`)
+				m.create(`{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},` + c.query + withErrorTopic + `}`)
 				if s := m.status("q"); s.State != stateCompleted {
 					t.Fatalf("the query is %s: %s", s.State, s.Error)
 				}

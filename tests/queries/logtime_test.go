@@ -300,7 +300,11 @@ func TestAdviceForEmptyPartitions(t *testing.T) {
 			_, warnings, _, err := s.Changes.Create(s.t.Context(), []byte(join("")))
 			settle()
 			why := s.Status.WhyNoRows(s.t.Context(), "q")
-			if err != nil || len(warnings) == 0 || !strings.Contains(warnings[0], want) || !strings.Contains(why.Advice, want) {
+			advice := want
+			if delayMs < 0 { // the record from the future is the first obstacle
+				advice = `"max_ahead"`
+			}
+			if err != nil || len(warnings) == 0 || !strings.Contains(warnings[0], want) || !strings.Contains(why.Advice, advice) {
 				s.t.Fatalf("a delay of %d ms gets %q, %+v, %v; want %s", delayMs, warnings, why, err, want)
 			}
 			warnings, err = s.Changes.Validate(s.t.Context(), []byte(join(`,"max_delay":"5s"`)))

@@ -198,7 +198,7 @@ func TestTimesKeepTheirUnitWhenTheyBecomeNullable(t *testing.T) {
 	})
 }
 
-// TestDetailsAreDecodedForSinks: values have details if the sink can store them, whether or not the query has state.
+// TestDetailsAreDecodedForSinks: times always have their details, and the output has them if the sink can store them.
 func TestDetailsAreDecodedForSinks(t *testing.T) {
 	t.Parallel()
 	registry := formatstest.New()
@@ -218,8 +218,8 @@ func TestDetailsAreDecodedForSinks(t *testing.T) {
 		var cells codecs.Columns
 		trip, _ := tripRecord()
 		p.Sources[0].Format.Decoder([]codecs.Path{codecs.MemberPath("at")}).Decode([][]byte{trip}, &cells)
-		if got := cells.Cols[0].Value(0).Detail() != 0; got != want {
-			t.Errorf("%s: has details: %t", members, got)
+		if detail := cells.Cols[0].Value(0).Detail(); detail == 0 || p.Sources[0].Details != want {
+			t.Errorf("%s: the detail is %d, and the output has details: %t", members, detail, p.Sources[0].Details)
 		}
 	}
 }
