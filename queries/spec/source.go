@@ -79,7 +79,7 @@ func (p *parser) topicMembers(n *Node, s *Source) {
 	s.Instants = p.Instants(n.Member("event_time_unit"), n.Member("time_zone"), n.Member("event_time") != nil)
 	s.MaxOutOfOrderness = p.duration(n.Member("max_out_of_orderness"))
 	s.MaxAhead = p.positive(n.Member("max_ahead"),
-		`"max_ahead" must be at least 1ms; leave it out to have no limit`)
+		`"max_ahead" must be at least 1ms; leave it out for the default`)
 	s.IdleTimeout = p.positive(n.Member("idle_timeout"),
 		`"idle_timeout" must be at least 1ms; leave it out to always wait for idle partitions`)
 	advance := n.Member("idle_advance")
