@@ -34,6 +34,11 @@ func TestEditsAfterAnUpgrade(t *testing.T) {
 	node, first := &processNode{ctx: t.Context()}, testenv.SeedOr(t, 1)
 	for n := range cases {
 		c := GenerateEditable(first + n)
+		// A process has the real time, so such event times would be ahead of any "max_ahead".
+		isTooLate := func(log []Record) bool { return len(log) > 0 && log[len(log)-1].AppendMs > farAhead }
+		for slices.ContainsFunc(c.Logs, isTooLate) {
+			c = GenerateEditable(c.Seed + 12*cases) // keeps the kind of the query
+		}
 		c.Query.Name, c.Query.Topic = fmt.Sprint("q", n), fmt.Sprint("left", n)
 		if j := c.Query.Join; j != nil {
 			j.Topic = fmt.Sprint("right", n)
