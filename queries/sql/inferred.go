@@ -59,3 +59,48 @@ func (q *Query) warnAboutInferred() {
 		}
 	}
 }
+
+// OnlyPasses reports whether the statement does no more with the columns of that name than to output or count their
+// values. Their type then affects neither which rows there are nor any other value.
+func (q *Query) OnlyPasses(column string) bool {
+	var copies []*scalar.Expr
+	reads := func(list ...*scalar.Expr) bool { return logical.Reads(list...).Meets(logical.Reads(copies...)) }
+	for _, n := range q.root.Nodes() {
+		used := logical.Exprs(n.Op)
+		switch op := n.Op.(type) {
+		case logical.Scan:
+			for i, c := range op.Columns {
+				if c.Name == column {
+					copies = append(copies, c)
+					if slices.Contains(op.Table.Key, i) {
+						return false
+					}
+				}
+			}
+		case logical.Project:
+			used = nil
+			for _, o := range op.Outputs {
+				if o.Expr.Op != scalar.OpColumn {
+					used = append(used, o.Expr)
+				} else if reads(o.Expr) {
+					copies = append(copies, o.Column)
+				}
+			}
+		case logical.Union:
+			for i, c := range op.Columns {
+				if slices.ContainsFunc(n.Inputs, func(in *logical.Node) bool { return reads(in.Columns[i]) }) {
+					copies = append(copies, c)
+				}
+			}
+		case logical.Aggregate:
+			op.Calls = slices.DeleteFunc(slices.Clone(op.Calls), func(c logical.Call) bool {
+				return c.Fn == "count" && c.Filter == nil && c.Arg != nil && c.Arg.Op == scalar.OpColumn
+			})
+			used = logical.Exprs(op)
+		}
+		if reads(used...) {
+			return false
+		}
+	}
+	return true
+}

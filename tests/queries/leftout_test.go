@@ -50,7 +50,12 @@ func TestInferredColumnsWiden(t *testing.T) {
 		"before the sample": {total, "", append([]string{`{"v":0.5}`}, slices.Repeat([]string{`{"v":1}`}, 1000)...), nil, `{"total":1000.5,"n":1001}`},
 		"two columns": {"SELECT sum(v) + sum(w) AS s FROM t", "", []string{`{"v":1,"w":1}`}, []string{`{"v":0.5,"w":0.25}`},
 			`{"s":2.75}`},
-		"a text among dates":   {"SELECT max(v) AS v FROM t", "", []string{`{"v":"2026-03-05"}`}, []string{`{"v":"soon"}`}, `{"v":"soon"}`},
+		"a rounded sum": {"SELECT round(sum(v), 2) AS s FROM t", "", []string{`{"v":10}`}, []string{`{"v":19.5}`, `{"v":0.254}`},
+			`{"s":29.75}`},
+		"a time among dates": {"SELECT count(*) AS n FROM t WHERE v > '2026-03-05'", "", []string{`{"v":"2026-03-05"}`},
+			[]string{`{"v":"2026-03-05 09:30:00"}`}, `{"n":1}`},
+		"a text among dates": {"SELECT v FROM t ORDER BY k DESC LIMIT 1", "", []string{`{"k":1,"v":"2026-03-05"}`},
+			[]string{`{"k":2,"v":"soon"}`}, `{"v":"soon"}`},
 		"a text among numbers": {"SELECT count(v) AS n FROM t", "", []string{`{"v":1}`}, []string{`{"v":"a"}`}, `{"n":2}`},
 		"a stage": {"SELECT sum(v) AS total FROM s", `"with":{"s":{"source":{"topic":"t"},"select":{"v":"v"}}}`,
 			[]string{`{"v":1}`}, []string{`{"v":0.5}`}, `{"total":1.5}`},
@@ -120,6 +125,56 @@ func TestWideningStops(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestWideningKeepsMeaning: a query stops rather than read its earlier records as text or jsonb.
+func TestWideningKeepsMeaning(t *testing.T) {
+	t.Parallel()
+	const instant, count = `"2026-01-01T10:00:00Z"`, "SELECT count(*) AS n FROM "
+	for name, c := range map[string]struct {
+		statement, reader string
+		declared          sqltype.Base
+		first, later      string
+		want              string
+	}{
+		"a filter":  {count + "t WHERE v >= '2026-01-01 12:00'", "", sqltype.TimestampTZ, instant, `""`, `{"n":0}`},
+		"a maximum": {"SELECT max(v) AS v FROM t", "", sqltype.Date, `"2026-03-05"`, `"soon"`, `{"v":"2026-03-05"}`},
+		"an order":  {"SELECT v FROM t ORDER BY v DESC LIMIT 1", "", sqltype.Int8, "150", `"many"`, `{"v":150}`},
+		"a union": {"SELECT v FROM (SELECT v FROM t UNION ALL SELECT v FROM t) u ORDER BY v LIMIT 1", "", sqltype.Int8,
+			"150", `"many"`, `{"v":150}`},
+		"distinct": {"SELECT count(DISTINCT v) AS n FROM t", "", sqltype.TimestampTZ, instant, `""`, `{"n":1}`},
+		"a reader": {"SELECT * FROM t", count + "q WHERE v >= '2026-01-01 12:00'", sqltype.TimestampTZ, instant, `""`, `{"n":0}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withOrders(t, func(t *testing.T, s *sourceScene) {
+				s.fill("t", `{"v":`+c.first+`}`)
+				s.create(sqlSpec("q", c.statement))
+				last := "q"
+				if c.reader != "" {
+					last = "reader"
+					s.create(sqlSpec(last, c.reader))
+				}
+				s.produce("t", `{"v":`+c.later+`}`)
+				s.wantFailure("q", "offset 1", "compare and sort differently", "CREATE TABLE")
+				s.check(s.declare(sqltable.Definition{
+					Name: "t", Kind: sqltable.Declared, Columns: []sqltable.Column{{Name: "v", Type: sqltype.Of(c.declared)}},
+				}, false))
+				s.wantRunning("q", 1)
+				s.wantTable(last, c.want)
+			})
+		})
+	}
+}
+
+func TestWideningSuitsReaders(t *testing.T) {
+	withOrders(t, func(t *testing.T, s *sourceScene) {
+		s.fill("t", `{"v":10}`)
+		s.create(sqlSpec("q", "SELECT v FROM t"))
+		s.create(sqlSpec("reader", "SELECT round(sum(v), 2) AS s FROM q"))
+		s.produce("t", `{"v":19.25}`)
+		s.wantRunning("q", 0)
+		s.wantTable("reader", `{"s":29.25}`)
+	})
 }
 
 // TestFailingGroupsStop: a row of a group is left out only with "on_error".

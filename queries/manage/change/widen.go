@@ -23,7 +23,8 @@ import (
 
 // A job waits at a record that contradicts the columns which were inferred for its SQL, see sqltable.Misfit. The
 // rebuilder then replaces the query by one with the same spec and wider columns. If the job belongs to a new version,
-// that begins again. If the replacement is not possible or would lose rows, the job is told why, and fails.
+// that begins again. If the replacement is not possible, would lose rows, or would give earlier records another
+// meaning, the job is told why, and fails.
 
 // widen takes that step for q. It reports whether q has been changed or has to wait.
 func (s *Service) widen(ctx context.Context, q *catalogue.Query) (pending bool, err error) {
@@ -41,20 +42,32 @@ func (s *Service) widen(ctx context.Context, q *catalogue.Query) (pending bool, 
 			return true, nil // the rebuilder notices the change, and examines the query again
 		}
 		next := successor(v, ids.Next())
-		if obstacle, err = s.planWidening(ctx, q, next, m.Misfit); obstacle != "" || err != nil {
+		obstacle, err = s.planWidening(ctx, q, next, m.Misfit)
+		// Some functions of integers, such as round(x, 2) and %, exist for numeric but not for double precision.
+		if m.Type == sqltype.Float8 && (strings.HasPrefix(obstacle, invalidStatement) || isObstacle(err)) {
+			exact := m.Misfit
+			exact.Type, next = sqltype.Numeric, successor(v, next.ID)
+			obstacle, err = s.planWidening(ctx, q, next, exact)
+		}
+		if obstacle != "" || err != nil {
 			return true, err
 		}
 		e := s.withoutRebuild(t, q)
 		e.Rebuild = next
 		return false, catalogue.Put(t, e)
 	})
-	if code := fault.CodeOf(err); isRefusal(err) || fault.KindOf(err) == fault.Conflict && code != "not_replaceable" {
+	if isObstacle(err) {
 		obstacle, err = errorMessage(err), nil
 	}
 	if obstacle != "" {
 		m.Refuse(widenRefusal(v, m, obstacle))
 	}
 	return true, err
+}
+
+// isObstacle reports whether an error of a widening would recur in another attempt.
+func isObstacle(err error) bool {
+	return isRefusal(err) || fault.KindOf(err) == fault.Conflict && fault.CodeOf(err) != "not_replaceable"
 }
 
 // planWidening completes next, which follows the newest version of q. obstacle says why it must not be stored.
@@ -65,6 +78,15 @@ func (s *Service) planWidening(
 	tables := v.SQL.Holding(m, s.compiler.currentNames(ctx).SQLTables)
 	if tables == nil {
 		return "no wider type has room for the value", nil
+	}
+	if v.SQL.ChangesMeaning(m) {
+		readers, err := s.catalogue.Readers(q.Name) // they would get the new type too
+		if err != nil {
+			return "", err
+		}
+		if len(readers) > 0 || v.Parsed == nil || v.Parsed.Statement == nil || !v.Parsed.Statement.OnlyPasses(m.Column) {
+			return otherMeaning, nil
+		}
 	}
 	next.Handover = v.Handover
 	if v == q {
@@ -128,14 +150,17 @@ func keepsTypes(old, next *plan.Plan) bool {
 	return true
 }
 
-const invalidStatement = "its statement would be invalid: "
+const (
+	invalidStatement = "its statement would be invalid: "
+	otherMeaning     = "the earlier values would compare and sort differently"
+)
 
 // widenRefusal returns the end of the error with which version v fails.
 func widenRefusal(v *catalogue.Query, m *runner.AwaitedMisfit, obstacle string) error {
 	remedy := `declare the columns with CREATE TABLE, or in "tables" of a spec`
 	subject := monitor.SubjectOf(v)
-	// A change that adds on_error infers the wider type from the newest records, so its statement has to be valid.
-	if !strings.HasPrefix(obstacle, invalidStatement) {
+	// A change that adds on_error infers the wider type from the newest records, so that type has to be acceptable.
+	if !strings.HasPrefix(obstacle, invalidStatement) && obstacle != otherMeaning {
 		remedy = "add " + subject.OnError() + " with " + subject.Edit()
 	}
 	return fmt.Errorf("the columns were inferred from other records, and the query cannot be replaced by one that reads "+

@@ -178,6 +178,20 @@ func (c *Catalog) MarkStarred(bind func(Resolver) (*sql.Query, error)) {
 	}
 }
 
+// ChangesMeaning reports whether the column of a Misfit would read earlier values as another kind of value: times as
+// text, or anything as jsonb. They would then compare and sort differently.
+func (p *Pins) ChangesMeaning(m Misfit) bool {
+	for _, d := range p.Tables {
+		if at := d.index(m.Column); d.Name == m.Table && at >= 0 {
+			before := d.Columns[at].Type.Base
+			if after := widened(before, m.Type); after != before && (after == sqltype.Text || after == sqltype.JSONB) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Holding returns pins whose tables have the column of a Misfit, or nil if they have no inferred one to widen. With a
 // further column, a table also gets the others that it has in present, so that these need no replacement of their own.
 func (p *Pins) Holding(m Misfit, present Resolver) *Pins {
