@@ -76,7 +76,7 @@ func TestSinkSpecs(t *testing.T) {
 		{`"sink":{"files":"o","withdrawals":false}`, "/sink/withdrawals", "keep a copy"},
 		{`"sink":{"topic":"o","batch":5}`, "/sink/batch", "webhook"},
 		{`"select":{"k":"x"},"sink":{"postgres":"w","table":"shop.t","key":["k"]}`, "", ""},
-		{grouped + `"sink":{"postgres":"w","table":"t","key":["a.b","window_start"]}`, "", ""},
+		{grouped + `"sink":{"postgres":"w","table":"t","key":["k","a.b","window_start"]}`, "", ""},
 		{grouped + `"sink":{"postgres":"w","table":"t","key":"a"}`, "/sink/key", `no field "a"`},
 		{`"select":{"k":"x"},"sink":{"postgres":"w","table":"t","key":"upper(k)"}`, "/sink/key", `no field "upper(k)"`},
 		{`"sink":{"postgres":"w","table":"t"}`, "", ""},

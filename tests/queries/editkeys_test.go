@@ -63,7 +63,7 @@ func TestEditAbandonsKeys(t *testing.T) {
 	})
 	forKeyedTargets(t, "closed windows keep their keys", func(s *swept) {
 		windows := func(id string) string {
-			return `"source":{"topic":"in","event_time":"t"},"group_by":["k"],"window":{"tumbling":10},"emit":"changes",` +
+			return `"source":{"topic":"in","event_time":"t"},"window":{"tumbling":10},"emit":"changes",` +
 				`"aggregate":{"v":"count()"},"select":{"id":"` + id + `","v":"v"}`
 		}
 		for p := range int32(2) {

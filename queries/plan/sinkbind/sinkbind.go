@@ -62,6 +62,7 @@ func Bind(ctx context.Context, config Config, sources *sourcebind.Binding) Resul
 	b := &binder{Config: config, Reporter: sources.Reporter, ctx: ctx, sources: sources, query: sources.Query}
 	b.bindSinks()
 	b.checkRetractions()
+	b.checkGroupKey()
 	return b.Result
 }
 

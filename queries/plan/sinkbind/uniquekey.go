@@ -24,7 +24,7 @@ func (b *binder) checkUniqueKey() {
 	if i < 0 || b.Sinks[i].Key == nil {
 		return
 	}
-	to, identity := &b.Sinks[i], b.query.Identity()
+	to := &b.Sinks[i]
 	first := &to.Keys[0]
 	if b.query.Rows.Numbered() && b.query.SQL == nil {
 		b.Invalid(first.At, `several rows of the stream may have the same %q, and the first to leave would delete the `+
@@ -35,10 +35,50 @@ func (b *binder) checkUniqueKey() {
 	for _, key := range to.Keys {
 		keys = append(keys, b.elementsOf(key)...)
 	}
-	needed := b.requiredKeyColumns()
+	b.requireInKey(to, func(part int) bool {
+		return slices.ContainsFunc(keys, func(key spec.Field) bool { return b.covers(key, part) })
+	})
+}
+
+// checkGroupKey checks that the groups of a stream do not overwrite each other in a target that keeps one row per key.
+// The key has to depend on all that the rows are grouped by. Without the window, it has the latest one of each group.
+func (b *binder) checkGroupKey() {
+	rows := b.query.Rows
+	i := slices.IndexFunc(b.Sinks, func(s sink.Sink) bool {
+		return s.Log == output.Results && s.Key != nil && (s.Namespace != "" || s.Columns)
+	})
+	if i < 0 || b.Existing || b.query.Flawed || b.Found() > 0 || !rows.Grouped || rows.OverTables() {
+		return
+	}
+	if top, _ := relation.Find[relation.TopN](rows); top.N == 1 { // fewer fields identify the best group
+		return
+	}
+	var used []string
+	for _, part := range b.Sinks[i].Key {
+		used = append(used, part.Members...)
+	}
+	// SQL groups some types, such as numeric, by a hidden form, and outputs an aggregate that has the value.
+	mayStandIn := false
+	for at, fixed := range rows.FixedMembers() {
+		mayStandIn = mayStandIn || b.query.SQL != nil && !fixed && slices.Contains(used, rows.Members[at])
+	}
+	b.requireInKey(&b.Sinks[i], func(part int) bool {
+		column := rows.Canonical(b.query.Identity()[part].ID)
+		reads := func(member string) bool {
+			e, err := rows.Value(codecs.MemberPath(member))
+			return err != nil ||
+				slices.ContainsFunc(e.Reads(), func(id relation.ColumnID) bool { return rows.Canonical(id) == column })
+		}
+		return slices.ContainsFunc(used, reads) || mayStandIn && !slices.ContainsFunc(rows.Members, reads)
+	})
+}
+
+// requireInKey reports the requiredKeyColumns that the key of a sink does not have.
+func (b *binder) requireInKey(to *sink.Sink, has func(part int) bool) {
+	first, identity, needed := &to.Keys[0], b.query.Identity(), b.requiredKeyColumns()
 	for _, part := range needed {
 		switch {
-		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.covers(key, part) }):
+		case has(part):
 		case b.query.SQL != nil:
 			b.Invalid(first.At, "several rows of this statement may have the same %q: %s", first.Text,
 				b.sqlKeyAdvice(to, needed))
@@ -265,6 +305,12 @@ func (b *binder) keyFields(to *sink.Sink, parts []int) (fields []spec.Field, sel
 			value = expr.FieldText(identity[part].Path)
 		}
 		fields[i], selects = fieldNamed(name), append(selects, fmt.Sprintf("%q: %q", name, value))
+	}
+	for _, key := range to.Keys { // these may name the window, which the identity lacks
+		if b.query.Rows.Windowed && !b.query.Rows.OverTables() &&
+			!slices.ContainsFunc(fields, func(f spec.Field) bool { return f.Text == key.Text }) {
+			fields = append(fields, key)
+		}
 	}
 	return fields, selects
 }
