@@ -23,7 +23,7 @@ var Kind = sink.Kind{
 	Members: []sink.Member{
 		{Name: "postgres", Doc: "a connection of the [node](../configuration.md#postgres)", Value: `"${}"`},
 		{Name: "table", Doc: "the table, such as `sales` or `shop.sales`; created if missing", Value: `"${}"`},
-		{Name: "key", Doc: "an output field, or a list of them: a row replaces the one with the same key. " +
+		{Name: "key", Doc: "output fields, including all of `group_by`: a row replaces the one with the same key. " +
 			"Without it, all rows are added"},
 		{Name: sink.KeepTypes.Name, Value: "false",
 			Doc: "`false`: new columns for durations are `bigint`, and times in the key are cut to milliseconds"},
