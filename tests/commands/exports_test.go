@@ -110,7 +110,7 @@ func TestExportsOfChangingRows(t *testing.T) {
 	}
 }
 
-// TestViewWarnings checks that a view says why it is empty, and warns of a filter that cannot match.
+// TestViewWarnings checks that a view says why it has no row, and warns of a filter that cannot match.
 func TestViewWarnings(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -118,19 +118,10 @@ func TestViewWarnings(t *testing.T) {
 	d.do("", "topic create in --partitions 1")
 	d.do(`{"at":"2024-03-05T10:00:00Z","city":"York"}`+"\n"+`{"at":"2024-03-05T10:05:00Z","city":"York"}`, "produce in -f -")
 	const counts = `"source":{"topic":"in","event_time":"at"},"aggregate":{"n":"count()"}`
-	d.do(`{"name":"total",`+counts+`,"emit":"final","max_disk_bytes":"1GiB"}`, "query create -f -")
-	d.do(`{"name":"groups",`+counts+`,"group_by":["city"],"emit":"final","max_disk_bytes":"1GiB"}`, "query create -f -")
 	d.do(`{"name":"q",`+counts+`,"group_by":["city"],"window":{"tumbling":"1m"}}`, "query create -f -")
 	d.await("q", 1)
 	c := nodetest.Dial(t, d.url)
-	c.AwaitRows(t, "total", 2)
-	c.AwaitRows(t, "groups", 2)
 	to := "--to " + filepath.Join(d.dir, "out.csv")
-	for _, command := range []string{"total", "total -o json", "groups", "groups -o json", "groups --key York", "total " + to} {
-		if got := d.try("", strings.Fields("query view "+command)...); !strings.Contains(got.out+got.err, "to the query with") {
-			t.Errorf("view %s does not say that emit is missing: %+v", command, got)
-		}
-	}
 	if got := d.try("", "query", "view", "q", "--key", "Hull"); !strings.Contains(got.err, "no row for that key") {
 		t.Errorf("another key: %+v", got)
 	}

@@ -105,14 +105,18 @@ var sinkScenes = map[string]struct {
 		a.gets("3:30")
 	}},
 	"another_key": {func(k *sinkKind) bool { return k.keyed && k.name != "kafka_key_schema" }, func(s *sinkScene, k *sinkKind) {
-		a := s.target(k, "a", "id")
-		byV := strings.Replace(a.sink, `"key":"id"`, `"key":"v"`, 1)
-		s.create(ofTotals + a.sink)
+		a, other := s.target(k, "a", "id"), `"key":"other"`
+		totals := ofTotals + `,"select":{"id":"id","v":"v","other":"id + 8"}`
+		if k.is("postgres") { // its table has only id and v
+			totals, other = ofTotals+`,"select":{"id":"id","v":"id + 8"}`, `"key":"v"`
+		}
+		byOther := strings.Replace(a.sink, `"key":"id"`, other, 1)
+		s.create(totals + a.sink)
 		s.put(1, 10, 2, 1)
-		a.gets("1:10", "2:1")
 		if k.is("postgres") {
-			s.wantRefusal(ofTotals+byV, "another key")
-			for members, warns := range map[string]bool{ofTotals + byV: true, ofTotals + `,"filter":"v > 0"` + a.sink: false} {
+			a.gets("1:9", "2:10")
+			s.wantRefusal(totals+byOther, "another key")
+			for members, warns := range map[string]bool{totals + byOther: true, totals + `,"filter":"v > 0"` + a.sink: false} {
 				answer, err := s.c.Queries().DryRun(s.Context(), s.query, client.ByReplace, s.spec(members))
 				if err != nil || strings.Contains(fmt.Sprint(answer.Warnings), "gets another key") != warns {
 					s.Errorf("the dry run of %s warns %q: %v", members, answer.Warnings, err)
@@ -120,8 +124,9 @@ var sinkScenes = map[string]struct {
 			}
 			return
 		}
-		s.change(client.ByEdit, ofTotals+byV, "deletes the old ones")
-		a.gets("10:10", "1:1", "-2")
+		a.gets("1:10", "2:1")
+		s.change(client.ByEdit, totals+byOther, "deletes the old ones")
+		a.gets("9:10", "10:1", "-1", "-2")
 	}},
 	"another_form": {func(k *sinkKind) bool { return k.is("files") }, func(s *sinkScene, k *sinkKind) {
 		a := s.target(k, "a", "")

@@ -12,6 +12,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/manage"
 	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -66,7 +67,8 @@ func TestEveryRowIsReadable(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := startManager(t, querytest.Bus(t, strings.Split(c.record, "\n")), "one")
+				b := querytest.Bus(t, strings.Split(c.record, "\n"))
+				m := startManager(t, b, "one", func(c *manage.ManagerConfig) { c.Sinks = b.Sinks() })
 				defer m.stop()
 				m.create(`{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},` + c.query + withErrorTopic + `}`)
 				if s := m.status("q"); s.State != stateCompleted {
