@@ -21,7 +21,7 @@ func TestFold(t *testing.T) {
 		{[][]value{{f(0.1), f(0.2)}, {f(0.3)}}, map[string]string{"sum": "0.6", "min": "0.1"}},
 		{[][]value{{f(1e16), f(1)}, {f(-1e16)}}, map[string]string{"sum": "1"}},
 		{[][]value{{i(1), f(0.5)}, {i(2)}}, map[string]string{"sum": "3.5", "max": "2"}},
-		{[][]value{{i(huge), i(huge), i(huge), i(huge)}}, map[string]string{"sum": "!", "avg": "4611686018427388000"}},
+		{[][]value{{i(huge), i(huge), i(huge), i(huge)}}, map[string]string{"sum": "18446744073709551616", "avg": "4611686018427388000"}},
 		{[][]value{{i(huge), i(huge)}, {i(-huge)}}, map[string]string{"sum": "4611686018427387904"}},
 		{[][]value{{f(1e308), f(1e308)}}, map[string]string{"sum": "!", "avg": "!", "max": "1e+308"}},
 		{[][]value{{f(1), i(1)}, {f(1)}}, map[string]string{"min": "1", "max": "1", "sum": "3"}},
