@@ -148,6 +148,7 @@ var errUntyped = errors.New("not over types")
 // check runs a case on one schedule of its seed, and returns what it had to give and what
 // it has left behind, nil where it did not run.
 func check(ctx context.Context, c *Case) (*Outcome, *observed, error) {
+	c.Query.emitIfEndless()
 	got, err := runEngine(ctx, c, newSchedule(c))
 	if err != nil {
 		return nil, nil, err

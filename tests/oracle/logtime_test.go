@@ -54,6 +54,7 @@ func logTimeCase(seed uint64) *Case {
 	c, g := Generate(seed), newGenerator(seed, 98, leaves{})
 	q := c.Query
 	q.UntilEnd, q.Start, q.Idle, q.Ahead, q.ChangesEvery = false, Start{}, 0, 0, 0
+	q.emitIfEndless()
 	q.MaxDelay, q.OutOfOrder = true, max(1, q.OutOfOrder)
 	q.Pairs = q.Join != nil && q.Window == 0 && seed%2 == 0
 	clear(c.Trimmed[:])

@@ -46,6 +46,9 @@ type Query struct {
 	Join          *Join // nil = one topic
 }
 
+// emitIfEndless sets Changes for groups that never end, as the default of "emit" does.
+func (q *Query) emitIfEndless() { q.Changes = q.Changes || q.Window == endless && !q.UntilEnd }
+
 // endless is a session gap that is longer than the distance of any two event times.
 const endless = 2*maxTime + 1
 

@@ -180,6 +180,7 @@ func (s *sharedTopic) newQuery(of *generator, number int) *sharing {
 	q := g.query()
 	c := &Case{Seed: seed, Query: q, Logs: s.c.Logs, Schemas: s.c.Schemas}
 	q.Topic, q.UntilEnd = sharedName, g.chance(0.6)
+	q.emitIfEndless()
 	if q.Join != nil {
 		c.Left, q.Join.Topic = len(c.Logs), sharedName
 	}
