@@ -271,18 +271,15 @@ check('a table becomes a topic', async () => {
   await page.getByRole('cell', { name: '2.80' }).waitFor()
 })
 
-check('a table with two readings gets a warning, and its advice works', async () => {
+check('a table with two readings is refused, and the advice works', async () => {
   const load = (name) => page.getByLabel('A file: CSV').setInputFiles({ name, mimeType: 'text/csv', buffer: Buffer.from('item;qty\nA;1.204\n') })
   await page.goto(`${node.address}/#/topics`)
   await press(page, page.getByText('Import a file'))
   await load('stock.csv')
-  await page.getByText(/is read as 1\.204.*if it is 1204.*decimal=,/).waitFor()
-  await page.getByRole('status').getByRole('button', { name: 'Close' }).click()
-  await page.goto(`${node.address}/#/topics`)
-  await press(page, page.getByText('Import a file'))
+  await page.getByText(/is ambiguous.*decimal=, to read it as 1204/).waitFor()
   await press(page, page.getByText('How to read a table'))
   await page.getByLabel('decimal', { exact: true }).fill(',')
-  await load('stock_again.csv')
+  await load('stock.csv')
   await page.getByRole('cell', { name: /^1,?204$/ }).waitFor()
 })
 
