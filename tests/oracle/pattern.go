@@ -58,7 +58,7 @@ func (p *Pattern) fieldsOf(e *Expr) (fields []*Expr) {
 	switch {
 	case e == nil:
 		return nil
-	case e.Op == "field" && !p.readsValues(e):
+	case (e.Op == "field" || e.Op == "has") && !p.readsValues(e):
 		return []*Expr{e}
 	}
 	for _, arg := range e.Args {

@@ -92,7 +92,13 @@ func (k keyRows) passesOver(r patternRow) bool {
 		if c == nil || len(read) == 0 && p.readsValues(c) || slices.ContainsFunc(read, isPresent) {
 			return false
 		}
-		if v, err := c.condition(func(*Expr) value { return value{} }); err == nil && v.isTrue() {
+		withoutValues := func(e *Expr) value {
+			if p.readsValues(e) {
+				return value{}
+			}
+			return r.record.field(e)
+		}
+		if v, err := c.condition(withoutValues); err == nil && v.isTrue() {
 			return false
 		}
 		fields += len(read)
