@@ -74,7 +74,7 @@ func TestSchemaAfter(t *testing.T) {
 	for _, c := range []struct{ name, before, row, want string }{
 		{"numbers stay, new ones are new", "string a = 7; int64 b = 3;", "int64 b = 1; string c = 2; string a = 3;", "string a = 7; int64 b = 3; string c = 8;"},
 		{"reserved numbers and names", "reserved 9, 20 to 22; reserved \"z\", \"c\"; string a = 1; int64 b = 2;", "int64 b = 1; string c = 2;",
-			"reserved 9, 20 to 22; reserved \"z\"; string a = 1; int64 b = 2; string c = 23;"},
+			"reserved 9, 20 to 22; reserved \"z\"; optional string a = 1; int64 b = 2; string c = 23;"},
 		{"all high numbers are reserved", "reserved 3, 1000 to max; string a = 1;", "string a = 1; string b = 2;",
 			"reserved 3, 1000 to max; string a = 1; string b = 4;"},
 		{"types that take the values are kept", "int32 a = 1; optional fixed64 b = 2; repeated sint32 l = 3; float f = 4; map<string, uint32> m = 5;",

@@ -3,7 +3,6 @@ package over
 import (
 	"fmt"
 	"maps"
-	"math"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -243,9 +242,10 @@ func TestStepsAreShort(t *testing.T) {
 
 func TestFailedResultIsDeadLetterUntilItChanges(t *testing.T) {
 	op, rows, out := newTable(over("sum", soFar)), table{}, newOutput(t, nil)
-	text := numbered(3, 0, 0)
-	text[colNumber] = codecs.StringValue("x")
-	for id, r := range []testRow{numbered(0, 0, math.MinInt64), numbered(1, 1, -1), numbered(2, 2, 1), text} {
+	large := codecs.FloatValue(1e308)
+	for id, v := range []codecs.Value{large, large, codecs.FloatValue(-1e308), codecs.StringValue("x")} {
+		r := numbered(id, id%3, 0)
+		r[colNumber] = v
 		rows.set(op, out, id, r)
 	}
 	drain(op, out)
@@ -255,7 +255,7 @@ func TestFailedResultIsDeadLetterUntilItChanges(t *testing.T) {
 	}
 	rows.set(op, out, 0)
 	drain(op, out)
-	if !strings.HasSuffix(out.rows[1], " -1 ") || len(out.rows) != 2 || len(out.Reasons) != 2 {
+	if !strings.HasSuffix(out.rows[1], " 1e+308 ") || len(out.rows) != 2 || len(out.Reasons) != 2 {
 		t.Fatalf("rows %v, dead letters %q", out.rows, out.Reasons)
 	}
 }
