@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/testenv"
 	"leat/operators/aggregates"
@@ -358,10 +359,12 @@ func TestEditOfStoredRun(t *testing.T) {
 // TestOverflow: a match whose sum does not fit becomes a dead letter.
 func TestOverflow(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, breakIns(100, "sum").plainConfig(), nil)
+	c := breakIns(100, "sum").plainConfig()
+	c.Steps[0].Values[0].Arg = largestFloat{}
+	r := newRig(t, c, nil)
 	r.text = func(testRow) string { return "" }
 	for i, kind := range []int{0, 0, 0, 1} {
-		r.give(testRow{t: dataflow.Time(i), offset: i, kind: kind, n: math.MaxInt64})
+		r.give(testRow{t: dataflow.Time(i), offset: i, kind: kind})
 	}
 	r.finish()
 	r.expect()
@@ -503,4 +506,11 @@ func TestValuesOfFixedSize(t *testing.T) {
 	if _, err := New(breakIns(10, "collect").plainConfig()); err == nil {
 		t.Error("collect is accepted")
 	}
+}
+
+// largestFloat is an expression whose sum overflows.
+type largestFloat struct{}
+
+func (largestFloat) Eval(*dataflow.Batch, int) (codecs.Value, error) {
+	return codecs.FloatValue(math.MaxFloat64), nil
 }

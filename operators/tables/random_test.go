@@ -47,7 +47,7 @@ func newFollower(t *testing.T, key, partitions int, random *rand.Rand) *follower
 		return debezium.New(paths, debezium.Options{}, envelopes), nil
 	}
 	c := Config{
-		Records: Records{Paths: paths, Op: 3, Rows: rows, Envelopes: envelopes},
+		Records: Records{Paths: paths, Op: 3, Rows: rows, Envelopes: envelopes, SkipsDeletions: true},
 		Keys:    []int{key}, KeyPaths: paths[key : key+1], Before: []int{4}, Width: 5, Partitions: partitions,
 	}
 	f := &follower{t: t, random: random, rows: map[string]string{}, reached: dataflow.MinTime}
