@@ -5382,6 +5382,7 @@ export interface operations {
         parameters: {
             query?: {
                 node?: string;
+                allow_loss?: string;
             };
             header?: never;
             path?: never;
