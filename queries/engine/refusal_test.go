@@ -50,7 +50,7 @@ var refusalQueries = map[string]string{
 	"join of tables":        `"join":{"type":"left",ON,"left":TABLE_X,"right":TABLE_Y},"select":PAIR`,
 	"groups of a table":     `"source":TABLE_X,"lookup":LOOKUP,"filter":"v + 1 > 2","group_by":["l.n"],"aggregate":SUM`,
 	"intervals of a table":  `"source":{"topic":"spans","table":true},"group_by":["span"],"aggregate":{"n":"count()"}`,
-	"intervals of a stream": `"source":{"topic":"spans","event_time":"t","max_out_of_orderness":"0s"},` +
+	"intervals of a stream": `"source":{"topic":"spans","table":false,"event_time":"t","max_out_of_orderness":"0s"},` +
 		`"group_by":["span"],"window":{"tumbling":20},"aggregate":{"n":"count()"}`,
 	"now() in a table":  `"source":TABLE_X,"filter":"t < now() and now() < t + 50","select":{"id":"id","t":"t"}`,
 	"now() in a stream": `"source":STREAM_X,"filter":"t < now() and now() < t + 50","select":{"id":"id","t":"t"}`,
@@ -81,8 +81,8 @@ var forkedQueries = map[string]string{
 }
 
 var refusalParts = strings.NewReplacer(
-	"STREAM_X", `{"topic":"x","event_time":"t","max_out_of_orderness":"0s"}`,
-	"STREAM_Y", `{"topic":"y","event_time":"t","max_out_of_orderness":"0s"}`,
+	"STREAM_X", `{"topic":"x","event_time":"t","max_out_of_orderness":"0s","max_ahead":"1d"}`,
+	"STREAM_Y", `{"topic":"y","event_time":"t","max_out_of_orderness":"0s","max_ahead":"1d"}`,
 	"TABLE_X", `{"topic":"x","table":{"key":"id"}}`, "TABLE_Y", `{"topic":"y","table":{"key":"id"}}`,
 	"LOOKUP", `{"kv":"names","key":"k","as":"l"}`, "SUM", `{"n":"count()","s":"sum(v + 1)"}`,
 	"LAG", `{"by":["k"],"values":{"was":"v"},"within":30}`, "DISTINCT", `{"by":["k"],"within":5}`,
