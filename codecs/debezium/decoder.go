@@ -47,10 +47,9 @@ type Decoder struct {
 	rows     [2]rows // before and after the change
 	ops      []int   // columns with Op
 
-	cells   codecs.Columns
-	bad     []codecs.RowError
-	typed   *typed
-	skipped bool // it has skipped a plain row
+	cells codecs.Columns
+	bad   []codecs.RowError
+	typed *typed
 }
 
 // rows decodes the rows on one side of the changes.
@@ -107,15 +106,12 @@ func (d *Decoder) Prepare(ctx context.Context, values [][]byte) error {
 	return d.framed.Prepare(ctx, values)
 }
 
-// Misfits implements codecs.FramedDecoder. They also include SkipsPlainRows.
-func (d *Decoder) Misfits() (misfits []string) {
-	if d.framed != nil {
-		misfits = d.framed.Misfits()
+// Misfits implements codecs.FramedDecoder.
+func (d *Decoder) Misfits() []string {
+	if d.framed == nil {
+		return nil
 	}
-	if d.skipped {
-		return append([]string{SkipsPlainRows}, misfits[:min(len(misfits), codecs.MaxMisfits-1)]...)
-	}
-	return misfits
+	return d.framed.Misfits()
 }
 
 // Decode implements codecs.Decoder.
@@ -130,11 +126,10 @@ func (d *Decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 			continue
 		}
 		kind := d.member(row, op)
-		if reason := d.refuses(row, kind); reason != "" {
+		if reason := d.refuses(row, kind, values[row]); reason != "" {
 			d.bad = append(d.bad, codecs.RowError{Row: row, Reason: reason})
 			continue
 		}
-		d.skipped = d.skipped || d.isPlainRow(row, kind, values[row])
 		for _, column := range d.ops {
 			into.Cols[column].Set(row, kind)
 		}
@@ -198,11 +193,13 @@ func (d *Decoder) row(row, member int) string {
 }
 
 // refuses returns why a record is no change that can be followed; "" if it is, or if it is no change of a row.
-func (d *Decoder) refuses(row int, kind codecs.Value) string {
+func (d *Decoder) refuses(row int, kind codecs.Value, value []byte) string {
+	const advice = `: for flattened rows set "envelope" to "connect", and for plain rows remove "envelope"`
 	switch {
-	case kind.IsNull() && d.member(row, status).IsNull() && d.member(row, sentAt).IsNull():
-		return `not a Debezium change event, because it has no field "op": for flattened rows set "envelope" to ` +
-			`"connect", and for plain rows remove "envelope"`
+	case kind.IsNull() && d.isPlainRow(row, value):
+		return `not a Debezium change event, because it has no field "op"` + advice
+	case !kind.IsNull() && !d.typed.options.Flat && !isOperation(kind.Str):
+		return `not a Debezium change event, because its "op" is unknown` + advice
 	case slices.Contains([]string{"c", "r", "u"}, kind.Str) && d.row(row, after) == "":
 		return `the change has no row in "after"`
 	}

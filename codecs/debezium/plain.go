@@ -6,27 +6,17 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"leat/codecs"
 )
 
-// A Decoder skips heartbeats and the records about transactions and schemas, which it knows by the members "status" and
-// "ts_ms". A plain row may have a column with such a name, or one named "op". It is skipped too, but with a warning.
+func isOperation(op string) bool { return len(op) == 1 && strings.Contains("crudtm", op) }
 
-// SkipsPlainRows is that warning, see Decoder.Misfits.
-const SkipsPlainRows = "records are skipped that are not changes of Debezium and seem to be rows"
-
-// isPlainRow reports whether a record that has not been refused is none that Debezium writes. kind is its member "op".
-func (d *Decoder) isPlainRow(row int, kind codecs.Value, value []byte) bool {
-	if !kind.IsNull() {
-		switch kind.Str {
-		case "c", "r", "u", "d", "t", "m":
-			return false
-		}
-		return !d.typed.options.Flat
-	}
+// isPlainRow reports whether a record without "op" is none that Debezium writes. Its heartbeats and its records about
+// transactions and schemas have the member "status" or "ts_ms", but so may a plain row.
+func (d *Decoder) isPlainRow(row int, value []byte) bool {
 	var own []string
 	switch state := d.member(row, status); {
+	case state.IsNull() && d.member(row, sentAt).IsNull():
+		return true
 	case state.IsNull():
 	case state.Str != "BEGIN" && state.Str != "END":
 		return true

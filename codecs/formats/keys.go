@@ -50,8 +50,9 @@ type keyDecoder struct {
 	types   map[string]*keyType // by frame, including the message index
 	// typeBytes is the memory of the parsed schemas that types refer to.
 	typeBytes int64
-	// unpinned counts the schemas that have become key schemas of the topic since its subjects were pinned.
-	unpinned int
+	// unpinned means that a schema has become a key schema of the topic since its subjects were pinned, and
+	// namedBySubject that the names of some keys depend on that.
+	unpinned, namedBySubject bool
 	// firstFields has the sorted field names of the first version of "{topic}-key" that a key has had.
 	firstFields []string
 	mixesFields bool
@@ -111,15 +112,29 @@ func (d *keyDecoder) Prepare(ctx context.Context, keys [][]byte) error {
 		if err != nil {
 			return err
 		}
-		if d.origins[id] == ownKey {
-			d.noteFields(d.format.library.cache.parse(s).row)
-		}
 	}
+	d.namedBySubject = d.namedBySubject || d.unpinned && slices.ContainsFunc(keys, mayBeBinary)
 	return nil
 }
 
-// noteFields compares the fields of a version of the key schema with those of the first one. row may be nil.
-func (d *keyDecoder) noteFields(row *codecs.Type) {
+// mayBeBinary reports whether a key has the length of a long or a UUID.
+func mayBeBinary(key []byte) bool { return len(key) == 8 || len(key) == 16 }
+
+// noteVersion notes a version of the key schema that a key has. If it is newer than the query, the state may have rows
+// of the pinned version, whose records this decoder has not seen.
+func (d *keyDecoder) noteVersion(s *registry.Schema) {
+	d.noteFields(s)
+	if d.pinned == nil || len(d.pinned.own) == 0 || slices.Contains(d.pinned.own, s.ID) {
+		return
+	}
+	if last, err := d.format.sourceByID(uint32(d.pinned.own[len(d.pinned.own)-1])); err == nil { // or it is deleted
+		d.noteFields(last)
+	}
+}
+
+// noteFields compares the fields of a version of the key schema with those of the first one.
+func (d *keyDecoder) noteFields(s *registry.Schema) {
+	row := d.format.library.cache.parse(s).row
 	if row == nil || row.Fields == nil {
 		return
 	}
@@ -139,26 +154,32 @@ func (d *keyDecoder) MixesFields() bool { return d.mixesFields }
 
 func (d *keyDecoder) originOf(s *registry.Schema) (keyOrigin, error) {
 	present, err := d.format.library.keyOrigin(d.format.topic, s.ID)
-	if d.pinned == nil || err != nil {
+	if err != nil {
 		return present, err
 	}
-	pinned := d.pinned.originOf(s)
+	pinned := present
+	if d.pinned != nil {
+		pinned = d.pinned.originOf(s)
+	}
+	if pinned == ownKey || present == ownKey {
+		d.noteVersion(s)
+	}
 	if pinned == otherKey && present == valueOnly { // both give a key the same name
 		return present, nil
 	}
 	if pinned == otherKey && present > otherKey {
-		d.unpinned++
+		d.unpinned, d.namedBySubject = true, d.namedBySubject || present != ownKey
 	}
 	return pinned, nil
 }
 
 // Outdated implements recordkey.Decoder. The keys of a single schema have distinct names in any case.
-func (d *keyDecoder) Outdated() bool { return d.unpinned > 0 && len(d.origins) > 1 }
+func (d *keyDecoder) Outdated() bool { return d.namedBySubject && len(d.origins) > 1 }
 
 // Decode implements recordkey.Decoder.
 func (d *keyDecoder) Decode(key []byte) (v codecs.Value, ambiguous bool) {
 	id, _, framed := codecs.CutConfluent(key)
-	origin, binary := d.origins[id], len(key) == 8 || len(key) == 16 // a long or a UUID
+	origin, binary := d.origins[id], mayBeBinary(key)
 	if !framed || origin == unregistered || origin == valueOnly && binary {
 		return v, false
 	}

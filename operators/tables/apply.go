@@ -15,10 +15,9 @@ import (
 // Process implements dataflow.Operator. It applies records of any kind, one after the other. See plain.go for how
 // several workers apply the usual ones.
 func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	if err := t.reader.begin(b); err != nil {
+	if err := t.reader.beginChecked(b, t.ByRecord); err != nil {
 		return err
 	}
-	t.noteOutdated(t.reader)
 	t.resumed[b.Source-t.First].pass(b)
 	if len(t.Computed) == 0 {
 		t.rows.Fetch(t.keysOf(b, b.Selected))

@@ -21,6 +21,22 @@ func (r *Records) refuseDeletion(b *dataflow.Batch, row int) error {
 		r.Topic, b.Offsets[row], unmatchedDeletion)
 }
 
+// beginChecked is begin, and fails if one row may have several record keys that do not match. byRecord is as in Config.
+func (r *reader) beginChecked(b *dataflow.Batch, byRecord bool) error {
+	switch err := r.begin(b); {
+	case err != nil:
+		return err
+	case byRecord && r.keys.MixesFields():
+		return fault.New(fault.Unprocessable, "row_failed", `topic %q: the versions of its key schema have different `+
+			`fields, so a record would not replace the row of another version. Name the fields that identify a row, as `+
+			`in "table": {"key": "id"} or in the PRIMARY KEY of a table in SQL`, r.Topic)
+	case r.keys.Outdated():
+		return fault.New(fault.Unprocessable, "row_failed", `topic %q: its key schemas were registered for it only after `+
+			`the query was created, so the keys of different schemas would not match. Rebuild the query`, r.Topic)
+	}
+	return nil
+}
+
 // UnknownValue returns the error for a column that Debezium has left out of a record, and whose value no later record
 // can supply.
 func UnknownValue(topic string, column codecs.Path) error {

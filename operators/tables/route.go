@@ -52,10 +52,9 @@ func (t *Table) Route(_ int, b *dataflow.Batch, routes *dataflow.Routes, _ dataf
 		routes.Prepared = p
 	}
 	p.StopAt(t.reader.stopped)
-	if err := p.reader.begin(b); err != nil {
+	if err := p.reader.beginChecked(b, t.ByRecord); err != nil {
 		return err
 	}
-	t.noteOutdated(p.reader)
 	if p.texts = p.texts[:0]; cap(p.texts) > keptTextBytes {
 		p.texts = nil
 	}

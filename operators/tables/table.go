@@ -5,7 +5,6 @@ package tables
 import (
 	"bytes"
 	"sync"
-	"sync/atomic"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -64,14 +63,12 @@ type Table struct {
 	omissions         []omission
 	looseBefore       dataflow.Time // see loosealiases.go; 0 if no row has a loose alias
 
-	purging   purge
-	reached   dataflow.Time // the last watermark
-	resumed   []resumed     // by partition
-	warnings  warnings
-	outdated  atomic.Bool   // see outdatedKeys
-	mixedKeys atomic.Bool   // see mixedKeyFields
-	unknown   []codecs.Path // see findUnknown
-	failure   error         // the record that is being applied hides a change
+	purging  purge
+	reached  dataflow.Time // the last watermark
+	resumed  []resumed     // by partition
+	warnings warnings
+	unknown  []codecs.Path // see findUnknown
+	failure  error         // the record that is being applied hides a change
 
 	workers dataflow.Workers
 	owners  []*owner // see plain.go; each is made when it is first needed

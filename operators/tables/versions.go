@@ -11,6 +11,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/operators"
 )
 
 // VersionsConfig configures a Versions.
@@ -110,11 +111,8 @@ func (v *Versions) Edits(source int) []Edit { return v.sources[source-v.First].e
 // Process implements dataflow.Operator.
 func (v *Versions) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	s := v.sources[b.Source-v.First]
-	if err := s.reader.begin(b); err != nil {
+	if err := s.reader.beginChecked(b, false); err != nil {
 		return err
-	}
-	if s.reader.keys.Outdated() {
-		s.warnings.add(fmt.Sprintf(outdatedKeys, v.Topic))
 	}
 	s.edits, s.names = s.edits[:0], s.names[:0]
 	rows, kept, used, passed := b, b.Selected[:0], 0, 0
@@ -237,6 +235,10 @@ func (v *Versions) deletion(s *versions, b *dataflow.Batch, row int, kind kind) 
 	}
 	// A tombstone record without a key follows a deletion of Debezium, or is just an empty record.
 	if e.Deletes && !fits && (len(e.Name) > 0 && s.keyless || len(e.Name) == 0 && kind == deletion) {
+		return false, true
+	}
+	// The row has another name if its record had another version of the key, and the join stores no long names.
+	if e.Deletes && (!fits && len(e.Name) > 0 && s.reader.keys.MixesFields() || len(e.Name) >= operators.MaxKeyBytes) {
 		return false, true
 	}
 	if e.Deletes && len(e.Name) == 0 {

@@ -1,9 +1,6 @@
 package tables
 
-import (
-	"fmt"
-	"slices"
-)
+import "slices"
 
 // The warnings about records of a table. Each takes the name of the topic.
 const (
@@ -15,10 +12,6 @@ const (
 		`sink a "key", or leave them out here with "filter": "!(withdrawn ?? false)"`
 	storedPlaceholder = `topic %q: an earlier release has stored Debezium's placeholder for unchanged values in some rows; ` +
 		`take a new snapshot of the table to get their values`
-	outdatedKeys = `topic %q: its key schemas were registered for other topics first, and for this one only after the ` +
-		`query was created, so keys of different schemas may be matched wrongly; rebuild the query`
-	mixedKeyFields = `topic %q: the versions of its key schema have different fields, so a record does not replace the ` +
-		`row of an equal key in another version; name the fields that identify a row in the "key" of "table"`
 	untimedDeletion = `topic %q: a deletion has no event time, so it counts from its append time on, and rows with ` +
 		`earlier event times are still joined to the deleted row; a producer can give the record an earlier timestamp`
 )
@@ -36,22 +29,4 @@ func (w *warnings) add(text string) {
 }
 
 // Warnings implements dataflow.Warner.
-func (t *Table) Warnings() []string {
-	if t.outdated.Load() {
-		t.warnings.add(fmt.Sprintf(outdatedKeys, t.Topic))
-	}
-	if t.mixedKeys.Load() {
-		t.warnings.add(fmt.Sprintf(mixedKeyFields, t.Topic))
-	}
-	return t.warnings
-}
-
-// noteOutdated is called by any worker whose reader has begun a batch.
-func (t *Table) noteOutdated(r *reader) {
-	if r.keys.Outdated() {
-		t.outdated.Store(true)
-	}
-	if t.ByRecord && r.keys.MixesFields() {
-		t.mixedKeys.Store(true)
-	}
-}
+func (t *Table) Warnings() []string { return t.warnings }

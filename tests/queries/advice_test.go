@@ -13,6 +13,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/querytest"
+	"leat/queries/querytest/fetchtest"
 	"leat/queries/source/store"
 )
 
@@ -278,12 +279,12 @@ func TestAdviceForPlainRowsInAnEnvelope(t *testing.T) {
 				return
 			}
 			for i, members := range specs {
-				warning := m.diagnostics(named("q", members))
-				remedyIn(t, warning, `leave "envelope" out`)
 				settle()
-				if !slices.Contains(m.status(fmt.Sprint("q", i)).Warnings, warning) {
-					t.Errorf("%s, %s: the status has %q", record, members, m.status(fmt.Sprint("q", i)).Warnings)
+				letters, err := fetchtest.DeadLetters(m.Logs, fmt.Sprint("q", i), 0, 10)
+				if err != nil || len(letters.Rows) != 1 {
+					t.Fatalf("%s, %s: the dead letters are %s, %v", record, members, letters.Rows, err)
 				}
+				remedyIn(t, string(letters.Rows[0]), `for plain rows remove \\"envelope`)
 				m.wantRowsWithoutWarnings(strings.Replace(members, envelope, "", 1), record)
 			}
 		})

@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"encoding/binary"
 	"fmt"
 	"strings"
 	"testing"
@@ -323,31 +324,99 @@ func TestProtobufSinkFollowsNulls(t *testing.T) {
 	}
 }
 
-// TestKeyVersionsWithOtherFields: a table warns if they split its rows, which a "key" of its own prevents.
+// putKeyed appends a record whose key has a schema and one number, and whose value is v or else null.
+func (s *passScene) putKeyed(schema int, key int64, v ...byte) {
+	var block log.Block
+	var value []byte
+	if v != nil {
+		value = append(s.frame(), 2*v[0])
+	}
+	block.Add(binary.AppendVarint(codecs.AppendConfluent(nil, uint32(schema)), key), value)
+	if err := s.bus.AppendBlock("in", 0, block); err != nil {
+		s.t.Fatal(err)
+	}
+	time.Sleep(time.Minute)
+}
+
+// wantFailure checks that q has failed with a text, or runs if that is "".
+func (s *passScene) wantFailure(text string) {
+	s.t.Helper()
+	if got := s.status("q"); !strings.Contains(got.Error, text) || (got.State == "failed") != (text != "") {
+		s.t.Errorf("the query is %s with the error %q, want %q", got.State, got.Error, text)
+	}
+}
+
+const intKey, longKey = `{"name":"id","type":"int"}`, `{"name":"id","type":"long"}`
+const renamedKey = `{"name":"pk","aliases":["id"],"type":"int"}`
+
+func sumOfTable(table string) string {
+	return named("q", `"source":{"topic":"in","table":`+table+`},"aggregate":{"s":"sum(v)"}`)
+}
+
+// TestKeyVersionsWithOtherFields: a table fails if they would split its rows, which a "key" of its own prevents.
 func TestKeyVersionsWithOtherFields(t *testing.T) {
 	t.Parallel()
-	const wider, renamed = `{"name":"id","type":"long"}`, `{"name":"pk","aliases":["id"],"type":"int"}`
-	for _, c := range []struct{ name, table, field, want, warning string }{
-		{"wider", "true", wider, `{"s":10}`, ""},
-		{"renamed", "true", renamed, `{"s":11}`, "have different fields"},
-		{"own key", `{"key":"key().id"}`, renamed, `{"s":10}`, ""},
+	const ownKey = `{"key":"key().id"}`
+	for _, c := range []struct {
+		name, table, field string
+		restarts           bool
+		failure            string
+	}{
+		{"wider", "true", longKey, false, ""},
+		{"renamed", "true", renamedKey, false, "have different fields"},
+		{"renamed after a restart", "true", renamedKey, true, "have different fields"},
+		{"own key", ownKey, renamedKey, false, ""},
 	} {
 		inVirtualTime(t, c.name, func(t *testing.T) {
 			s := newPassScene(t, codecs.FormatAvro, avroRecordOf(`{"name":"v","type":"int"}`))
-			put := func(field string, v byte) {
-				key := codecs.AppendConfluent(nil, uint32(s.registry.Put("in-key", "AVRO", avroRecordOf(field))))
-				var block log.Block
-				block.Add(append(key, 2), append(s.frame(), 2*v))
-				if err := s.bus.AppendBlock("in", 0, block); err != nil {
-					t.Fatal(err)
-				}
-				time.Sleep(time.Minute)
+			s.putKeyed(s.registry.Put("in-key", "AVRO", avroRecordOf(intKey)), 1, 1)
+			s.create(sumOfTable(c.table))
+			time.Sleep(time.Minute)
+			if c.restarts {
+				s.restart("two")
 			}
-			put(`{"name":"id","type":"int"}`, 1)
-			s.create(named("q", `"source":{"topic":"in","table":`+c.table+`},"aggregate":{"s":"sum(v)"}`))
-			put(c.field, 10)
-			querytest.WantRows(t, "view", s.tableOf("q"), c.want)
-			s.wantWarning(c.warning)
+			s.putKeyed(s.registry.Put("in-key", "AVRO", avroRecordOf(c.field)), 1, 10)
+			s.wantFailure(c.failure)
+			if c.failure != "" {
+				querytest.WantRows(t, "view before the record", s.tableOf("q"), `{"s":1}`)
+				s.changeTo(change.ByRebuild, sumOfTable(`{"key":"key().pk"}`))
+			}
+			querytest.WantRows(t, "view", s.tableOf("q"), `{"s":10}`)
+		})
+	}
+}
+
+// TestKeySchemasThatAreRegisteredLate: a table fails if it has compared the keys by their bytes.
+func TestKeySchemasThatAreRegisteredLate(t *testing.T) {
+	t.Parallel()
+	for key, failure := range map[int64]string{1: "", 10_000: "Rebuild the query"} { // the second has 8 bytes
+		inVirtualTime(t, fmt.Sprint(key), func(t *testing.T) {
+			s := newPassScene(t, codecs.FormatAvro, avroRecordOf(`{"name":"v","type":"int"}`))
+			s.create(sumOfTable("true"))
+			for i, field := range []string{intKey, longKey} {
+				schema := s.registry.Put("other-key", "AVRO", avroRecordOf(field))
+				s.registry.Share("in-key", schema)
+				s.putKeyed(schema, key, byte(1+9*i))
+			}
+			s.wantFailure(failure)
+			if failure != "" {
+				s.changeTo(change.ByRebuild, sumOfTable("true"))
+			}
+			querytest.WantRows(t, "view", s.tableOf("q"), `{"s":10}`)
+		})
+	}
+}
+
+func TestJoinedDeletionWithAnotherKeyVersion(t *testing.T) {
+	t.Parallel()
+	for field, failure := range map[string]string{longKey: "", renamedKey: "matches no row"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newPassScene(t, codecs.FormatAvro, avroRecordOf(`{"name":"v","type":"int"}`))
+			s.fill("events")
+			s.putKeyed(s.registry.Put("in-key", "AVRO", avroRecordOf(intKey)), 1, 1)
+			s.create(named("q", `"join":{"on":[["v","v"]],"left":{"topic":"events"},"right":{"topic":"in","table":{"ttl":"1d"}}}`))
+			s.putKeyed(s.registry.Put("in-key", "AVRO", avroRecordOf(field)), 1)
+			s.wantFailure(failure)
 		})
 	}
 }

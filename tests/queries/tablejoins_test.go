@@ -38,6 +38,8 @@ func TestJoinedVersions(t *testing.T) {
 			[]keyed{rec("x", ""), rec("a", `{"sku":"a","ps":[5]}`), rec("a", "")}, "null 5 null", ""},
 		{"rewritten", "sku", "", []keyed{rec("", price("5")), rec("", `{"sku":"a","__deleted":"true"}`)}, "5 null", ""},
 		{"unmatched", "sku", "", []keyed{rec("", price("5")), rec("", `{"__deleted":"true"}`)}, "", "matches no row"},
+		{"with a long key", "sku", "", []keyed{rec(strings.Repeat("k", 64<<10), price("5")), rec(strings.Repeat("k", 64<<10), "")},
+			"", "matches no row"},
 		{"Debezium", "sku", envelope, []keyed{dbz(key, "c", "", price("5")), dbz(key, "d", `{"id":1,"sku":""}`, ""),
 			rec(key, ""), dbz(key, "c", "", price("6")), dbz("", "t", "", ""), dbz(key, "c", "", price("7"))},
 			"5 null null 6 null 7", ""},

@@ -52,7 +52,6 @@ func warningCases() []warningCase {
 			`SELECT item->>'sku' FROM s, jsonb_array_elements(items) item`, "1"},
 		{`{"op":"c","before":null,"after":{"id":1}}`, `CREATE TABLE s (id int); ` + whole, `lack: run (ALTER .*?\))`,
 			`TABLE m`, "1"},
-		{`{"id":1,"status":"paid"}`, fmt.Sprintf(changes, "id int"), `run (ALTER .*?\)) for plain rows`, `TABLE m`, "1"},
 		{change, fmt.Sprintf(changes, "zip_code int"), `column "Zip Code" instead, after (ALTER .*? integer)`,
 			`SELECT "Zip Code" FROM s`, "3"},
 		{change, fmt.Sprintf(timed, `, envelope = 'debezium', "table" = false`) + windows, `microseconds: (ALTER .*?\)) converts`,
@@ -106,11 +105,8 @@ func TestWarningsAboutViewsLackSpecSyntax(t *testing.T) {
 		n.want(`CREATE TABLE s (op text) WITH (envelope = 'debezium', "table" = false);
 			CREATE MATERIALIZED VIEW m WITH (max_disk_bytes = '1MB') AS TABLE s`, "CREATE…")
 		n.produce("s", []byte(`{"id":1}`), `{"op":"c","after":{"id":1,"Zip Code":3}}`)
-		n.produce("s", []byte(`{"id":1}`), `{"id":1,"status":"paid"}`)
 		said := n.warnings()
-		for _, want := range []string{
-			`no column op; they have "Zip Code", id`, "max_disk_bytes has no effect", "RESET (envelope)",
-		} {
+		for _, want := range []string{`no column op; they have "Zip Code", id`, "max_disk_bytes has no effect"} {
 			if !strings.Contains(said, want) {
 				t.Errorf("%q is not in %s", want, said)
 			}

@@ -26,7 +26,6 @@ type changes struct {
 	columns *codecs.Columns
 	rows    []int // the records that have a row after the change, the newest first
 	about   []debezium.Description
-	plain   bool // see debezium.SkipsPlainRows
 }
 
 // newestChanges returns some of the newest changes of a source. It looks further back if the last records are all
@@ -50,7 +49,6 @@ func (s *Source) decodeChanges(ctx context.Context, paths []codecs.Path, values 
 		return found
 	}
 	d.Decode(values, found.columns)
-	found.plain = slices.Contains(d.Misfits(), debezium.SkipsPlainRows)
 	for row := len(values) - 1; row >= 0; row-- {
 		if slices.Contains([]string{"c", "r", "u"}, found.columns.Cols[1+len(paths)].Strs[row]) {
 			found.rows, found.about = append(found.rows, row), append(found.about, d.Describe(row))
@@ -72,17 +70,12 @@ func (s *Source) RowType(ctx context.Context, r Reader) (_ *codecs.Type, found b
 }
 
 // Changes returns warnings about the newest changes of a source with an envelope, such as a column that has been
-// renamed. With isNew, they include what the decoders of a running query report themselves.
-func (s *Source) Changes(ctx context.Context, r Reader, isNew bool) spec.Warnings {
+// renamed.
+func (s *Source) Changes(ctx context.Context, r Reader) spec.Warnings {
 	if !s.Envelope {
 		return nil
 	}
-	newest := s.newestChanges(ctx, r, s.Paths)
-	warnings := s.noticeColumns(newest)
-	if isNew && newest.plain {
-		warnings = append(warnings, Misfit(s.Query, s.Topic, debezium.SkipsPlainRows))
-	}
-	return warnings
+	return s.noticeColumns(s.newestChanges(ctx, r, s.Paths))
 }
 
 // Misfit returns the warning for one of the Misfits of the decoder of a topic.
@@ -91,16 +84,7 @@ func Misfit(query advice.Subject, topic, misfit string) string {
 	if tables := query.TablesOf(topic); tables != nil && codecs.IsTypeMisfit(misfit) {
 		return warning + "; a value that does not fit its column is a dead letter: " + retypeAdvice(query, tables[0])
 	}
-	if misfit != debezium.SkipsPlainRows {
-		return warning
-	}
-	connect := advice.Set("envelope", "connect")
-	plain, flattened := `leave "envelope" out`, "write "+query.Spell(connect)
-	if tables := query.TablesOf(topic); query.IsSQL && tables != nil {
-		plain = "run ALTER TABLE " + sqltable.QuoteTable(tables[0].Name) + " RESET (envelope)"
-		flattened = tables[0].SetOptions(query.Spell(connect))
-	}
-	return fmt.Sprintf("%s: %s for plain rows, or %s for those that Kafka Connect has flattened", warning, plain, flattened)
+	return warning
 }
 
 // retypeAdvice says how a query in SQL gets the new type of a column, and computes its rows again.

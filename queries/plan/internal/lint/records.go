@@ -113,7 +113,7 @@ func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 		var changes spec.Warnings
 		for _, topic := range l.sampledTopics(q) {
 			warnings = append(warnings, topic.Warnings(ctx, l.reader(ctx))...)
-			changes = append(changes, topic.Changes(ctx, l.reader(ctx), true)...)
+			changes = append(changes, topic.Changes(ctx, l.reader(ctx))...)
 		}
 		warnings = append(warnings, changes...)
 	}
@@ -145,7 +145,7 @@ func (l *Linter) CheckRunningQuery(ctx context.Context) (warnings spec.Warnings)
 	ctx = formats.Optional(ctx)
 	for _, q := range l.Query.All {
 		for _, topic := range l.sampledTopics(q) {
-			warnings = append(warnings, topic.Changes(ctx, l.reader(ctx), false)...)
+			warnings = append(warnings, topic.Changes(ctx, l.reader(ctx))...)
 		}
 	}
 	return append(warnings, gapWarnings(l.TableGaps(ctx))...)
