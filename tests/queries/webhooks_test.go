@@ -149,13 +149,22 @@ func TestWebhookSplitsRefusedBatches(t *testing.T) {
 			b := querytest.Bus(t, rows)
 			m := startManager(t, b, "one", withWebhooks(b, allowed))
 			defer m.stop()
-			m.create(`{"name":"q","source":{"topic":"in"},"sink":{"webhook":"` + server.URL + `"}` + c.options + `}`)
+			query := wholeRows + `,"sink":{"webhook":"` + server.URL + `"}` + c.options
+			m.create(named("q", query))
 			time.Sleep(time.Minute)
 			s := m.status("q").Sinks[0]
 			mu.Lock()
-			defer mu.Unlock()
 			if len(arrived) != c.written || !slices.IsSorted(arrived) || int(s.Written) != c.written || int(s.Skipped) != c.skipped {
 				t.Errorf("%+v: %v have arrived; %+v", c, arrived, s)
+			}
+			mu.Unlock()
+			if c.skipped != 9 {
+				return
+			}
+			m.mustEdit(named("q", query+withErrorTopic)) // as the status advises
+			time.Sleep(time.Minute)
+			if letters := querytest.Records(t, b, "q.errors", 0); len(letters) != 30 || m.status("q").Sinks[1].Written != 30 {
+				t.Errorf("%d dead letters have arrived; %+v", len(letters), m.status("q").Sinks)
 			}
 		})
 	}

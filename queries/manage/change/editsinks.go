@@ -86,6 +86,13 @@ func (s *Service) startOf(q *catalogue.Query, to statecompat.NewSink) (sink.Star
 		return start, nil
 	}
 	start.From = own.Next
+	if results := q.SinkOf(output.Results); err == nil && to.Log == output.Dead && results != nil {
+		// A webhook gives up some rows before it waits and asks for "on_error", whose topic then has to get them too.
+		var progress sink.Progress
+		if progress, err = s.catalogue.SinkProgress(q, results); progress.Skipped > 0 {
+			start.From = before.From
+		}
+	}
 	return start, err
 }
 
