@@ -5,6 +5,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/codecs/formats"
+	"leat/codecs/formatstest"
+	"leat/queries/manage"
+	"leat/queries/querytest"
 	"leat/queries/source/store"
 )
 
@@ -171,5 +175,28 @@ func TestViewWithoutAResultIsNotShown(t *testing.T) {
 		s.check(s.manager.Changes.Resume(t.Context(), "m"))
 		s.fill("v")
 		s.want(`SELECT sum(v) FROM reader`, "30")
+	})
+}
+
+func TestTargetOfAWaitingSinkIsStale(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		registry, b := formatstest.New(), querytest.Bus(t, []string{`{"k":1}`})
+		registry.Put("out-value", "AVRO", `{"type":"record","name":"R","fields":[{"name":"k","type":"long"}]}`)
+		n := newNode(t, b, Limits{}, func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })
+		n.run()
+		n.create(`{"name":"a","source":{"topic":"in"},"sink":{"kv":"ns","key":"k"}}`)
+		n.create(`{"name":"b","source":{"topic":"in"},"sink":{"topic":"out","format":"avro"}}`)
+		time.Sleep(time.Minute)
+		n.want(`CREATE MATERIALIZED VIEW m AS TABLE "out"`, "CREATE…")
+		names := map[string]string{"kv.ns": `table "kv.ns"`, `"out"`: `table "out"`, "m": `view "m"`}
+		for from := range names {
+			n.want(`SELECT count(*) FROM `+from, "1")
+		}
+		n.produce("in", nil, `{}`)
+		time.Sleep(time.Minute)
+		for from, name := range names {
+			n.want(`SELECT count(*) FROM `+from, "1; "+name+" is stale: the sink of query…")
+		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"leat/internal/howto"
 	"leat/log/bus"
 	"leat/queries/output"
+	"leat/queries/sink"
 	"leat/queries/source"
 	"leat/queries/source/store"
 )
@@ -23,7 +24,7 @@ type Stale struct {
 	Wait
 	// Query names the query at which the cause is, if that is another one that this query reads.
 	Query string `json:"query,omitempty"`
-	// External is true if the query depends on a source, or on a transaction that has long been open.
+	// External is true if the query depends on a source, a transaction that has long been open or a sink that waits.
 	External bool `json:"-"`
 	// Stalled is true if External is, and one of the causes keeps the query from applying the changes that its inputs
 	// have.
@@ -166,6 +167,13 @@ func PausedCause(query string) Wait { return PausedWait(query).because(stalePaus
 // FailedCause describes a query that has failed.
 func FailedCause(query Subject, reason string) Wait {
 	return FailedWait(query, reason).because(staleFailed)
+}
+
+// SinkCause describes a sink that cannot write, for the readers of its target. It lacks the error, which may quote a
+// row that they are not allowed to see.
+func SinkCause(query string, to sink.Sink) Wait {
+	return Wait{staleWaiting, fmt.Sprintf("the sink of query %q cannot write to %s", query, to),
+		howto.ShowQuery.For(query) + " says why, and what to do"}
 }
 
 // RebuiltCause describes a reader whose results stay as they are until it has been rebuilt after its writer.

@@ -30,13 +30,14 @@ import (
 //   - A mirror of a Kafka topic is as old as the last time at which all its partitions were known to be caught up.
 //   - An input with changes that the query has not applied is as old as the first such change.
 //   - A topic with a long-running open transaction is as old as that transaction.
+//   - A topic to which a sink cannot write is as old as the first row that it lacks.
 //
 // The exception is a failure: the node that runs the query reports it even before it has been stored.
 
 // staleness describes how far the result of one query lags behind its inputs, and why.
 type staleness struct {
-	// external is true if the query reads, directly or indirectly, a topic of a source or a topic with a long-running
-	// open transaction.
+	// external is true if the query reads, directly or indirectly, a topic of a source, a topic with a long-running
+	// open transaction, or that of a sink which cannot write.
 	external bool
 	first    bool  // true if the query is on its way to its first result
 	asOfMs   int64 // the time up to which the result reflects all changes
@@ -159,6 +160,7 @@ func (g *ageCalculator) addStarted(a *staleness, q *catalogue.Query, saved *chec
 		in := input{Source: &sources[i], query: q, saved: saved, read: &saved.Sources[i]}
 		if g.isPlain(&in) {
 			plain = append(plain, in)
+			g.addWaitingSink(a, &in)
 			continue
 		}
 		ms, err := g.addInput(a, &in)

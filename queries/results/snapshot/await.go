@@ -76,6 +76,7 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 		w.until = began.Add(p.Most)
 		switch t.Kind {
 		case sqltable.Namespace: // it may move, so it is confirmed when it is read
+			w.noticeTable(bus.Topic{Name: "kv." + t.Name}, w.config.Jobs.SinkCause(t.Topic))
 		case sqltable.Query:
 			err = w.awaitTable(ctx, t, began)
 		default:
@@ -87,6 +88,7 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 				err = w.awaitTopic(ctx, topic)
 			}
 			w.noticeSource(topic)
+			w.noticeTable(topic, w.config.Jobs.SinkCause(t.Topic))
 		}
 		if err != nil {
 			return m, err

@@ -75,6 +75,7 @@ type Jobs interface {
 	// Activity returns what the job of a query has last reported. local is false unless it runs on this node.
 	Activity(q *catalogue.Query) (a activity.Activity, local bool)
 	StaleOf(q *catalogue.Query) *monitor.Stale
+	SinkCause(topic string) monitor.Wait
 }
 
 // Reader reads the tables of statements. It is safe for concurrent use.

@@ -4,6 +4,7 @@
 package writers
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"leat/queries/results"
 	"leat/queries/sink"
 	"leat/queries/source/mirrors"
+	"leat/queries/spec/sqltable"
 	"leat/queries/stored/catalogue"
 )
 
@@ -47,7 +49,8 @@ func New(
 	return &Index{topics: topics, docs: docs, spaces: spaces, catalogue: queries, mirrors: mirrored}
 }
 
-// SinksTo returns the sinks that write a topic. The caller must not change the list.
+// SinksTo returns the sinks that write a topic, or a namespace after sqltable.NamespacePrefix. The caller must not
+// change the list.
 func (x *Index) SinksTo(topic string) ([]catalogue.Sink, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -65,7 +68,8 @@ func (x *Index) SinksTo(topic string) ([]catalogue.Sink, error) {
 		x.changed, x.byTopic = changed, map[string][]catalogue.Sink{}
 		for _, q := range all {
 			for _, to := range q.Sinks {
-				x.byTopic[to.Topic] = append(x.byTopic[to.Topic], catalogue.Sink{Version: q, To: to})
+				name := cmp.Or(to.Topic, sqltable.NamespacePrefix+to.Namespace)
+				x.byTopic[name] = append(x.byTopic[name], catalogue.Sink{Version: q, To: to})
 			}
 		}
 	}
