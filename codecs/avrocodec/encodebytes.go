@@ -58,7 +58,7 @@ func appendRaw(dst []byte, n *node, raw []byte) []byte {
 }
 
 // unscaled converts a number, or the text of one, to the unscaled value of a decimal of type n. It is an error if the
-// number has more digits than the precision and scale of n allow, except for those that are rounded.
+// number has more digits than the precision and scale of n allow.
 func (e *Encoder) unscaled(n *node, v datum.Datum) ([]byte, *codecs.MemberError) {
 	text := v.Literal
 	switch {
@@ -76,12 +76,8 @@ func (e *Encoder) unscaled(n *node, v datum.Datum) ([]byte, *codecs.MemberError)
 	if !ok {
 		return nil, wrong("%q is not a decimal number", text)
 	}
-	if number = number.Trim(); e.rounds && number.Scale() > n.scale {
-		number = number.Round(n.scale)
-		e.seen.lose(someDigits)
-	}
-	if number.Scale() > n.scale {
-		return nil, wrong("%s has more than %d digits after the decimal point", text, n.scale)
+	if number = number.Trim(); number.Scale() > n.scale {
+		return nil, wrong("%s has more than %d digits after the decimal point; round(x, %[2]d) would fit", text, n.scale)
 	}
 	unscaled := number.Round(n.scale).Unscaled()
 	if len(strings.TrimPrefix(unscaled.String(), "-")) > n.digits {

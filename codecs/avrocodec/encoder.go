@@ -28,7 +28,6 @@ type Encoder struct {
 	root    *node
 	row     datum.Tape
 	names   map[*node]*nameIndex   // see namesOf
-	rounds  bool                   // see Round
 	plain   bool                   // see PreferPlain
 	strict  bool                   // see Strict
 	ignores func(codecs.Kind) bool // see IgnoreUnknown; nil = no field
@@ -44,13 +43,6 @@ type Encoder struct {
 // NewEncoder returns an encoder for records of s.
 func NewEncoder(s *Schema) *Encoder {
 	return &Encoder{root: s.root, names: map[*node]*nameIndex{}}
-}
-
-// Round makes the encoder round numbers for a decimal to its scale, half away from zero. Computed numbers such as
-// quotients have more digits than a schema can foresee. It returns e.
-func (e *Encoder) Round() *Encoder {
-	e.rounds = true
-	return e
 }
 
 // PreferPlain makes the encoder accept an object that is valid both as a plain value of a union and in Avro's JSON

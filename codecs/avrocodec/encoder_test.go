@@ -117,7 +117,7 @@ func TestEncodeRefuses(t *testing.T) {
 		{`["null","int"]`, `{"f":"x"}`, `field "f": string where the schema has int`},
 		{`["null","int","boolean"]`, `{"f":"x"}`, `field "f": string where the schema has the union [null, int, boolean]`},
 		{`["string",{"type":"map","values":"string"}]`, `{"f":{"string":"x"}}`, `field "f": "string" is ambiguous: it may be a field, or the name of a branch of [string, map]`},
-		{price, `{"f":0.123}`, `field "f": 0.123 has more than 2 digits after the decimal point`},
+		{price, `{"f":0.123}`, `field "f": 0.123 has more than 2 digits after the decimal point; round(x, 2) would fit`},
 		{price, `{"f":100}`, `field "f": 100 has more digits than a decimal of precision 4 and scale 2`},
 		{price, `{"f":"x"}`, `field "f": "x" is not a decimal number`},
 		{`{"type":"int","logicalType":"date"}`, `{"f":1}`, `field "f": 1 is not the start of a day in UTC; write a day like "2024-03-05", or a number of milliseconds since 1970`},
@@ -130,29 +130,6 @@ func TestEncodeRefuses(t *testing.T) {
 		var member *codecs.MemberError
 		if !errors.As(err, &member) || err.Error() != c.want || !bytes.Equal(got, before) {
 			t.Errorf("%s as %s: %q, %v; want %s", c.row, c.schema, got, err, c.want)
-		}
-	}
-}
-
-// TestEncodeRounds: numbers with more digits than a decimal has are rounded only where that is wanted.
-func TestEncodeRounds(t *testing.T) {
-	t.Parallel()
-	schema := fieldSchema(`["null",{"type":"bytes","logicalType":"decimal","precision":4,"scale":2}]`)
-	e := NewEncoder(parse(t, schema)).Round()
-	for number, want := range map[string]string{
-		"1.125": "1.13", "-1.125": "-1.13", "1.1249999999": "1.12", "0.004": "0.00", "33.333333333333336": "33.33", "1e-7": "0.00",
-		"99.994": "99.99", "99.995": "", "100": "",
-	} {
-		record, err := e.AppendJSON(nil, []byte(`{"f":`+number+`}`))
-		if want == "" {
-			if err == nil {
-				t.Errorf("%s is taken: % x", number, record)
-			}
-			continue
-		}
-		cells, reason := decodeOne(t, schema, record, "f")
-		if err != nil || reason != "" || cells[0].Kind != codecs.Decimal || cells[0].Str != want {
-			t.Errorf("%s is %v, want %s; %v, %s", number, cells, want, err, reason)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func newRowFile(
 	for i := range members {
 		members[i] = row.Fields[i].Name
 	}
-	encoder := avrocodec.NewEncoder(schema).Round()
+	encoder := avrocodec.NewEncoder(schema)
 	encoder.PreferPlain()
 	encoder.RefuseRoundedIntegers()
 	f := &RowFile{writer: rowWriter{encoder: encoder, names: renamed(members)}}

@@ -315,10 +315,7 @@ func (f *rowFormat) Writer(members []string) (codecs.RowWriter, error) {
 		return nil, invalid("the %s is not registered", f.text)
 	}
 	w := f.reader.writer()
-	switch e := w.encoder.(type) {
-	case *avrocodec.Encoder:
-		e.Round()
-	case *protocodec.Encoder:
+	if e, ok := w.encoder.(*protocodec.Encoder); ok {
 		e.RefuseLostNulls()
 	}
 	w.preferPlain()

@@ -179,11 +179,7 @@ func (c *schemaCheck) encoder(format, text string) (encode func(dst, row []byte)
 		if err != nil {
 			c.Fatalf("%s: %v", text, err)
 		}
-		encoder := avrocodec.NewEncoder(schema)
-		if strings.Contains(text, `"scale":9`) { // the number of digits is not known; see TestScales
-			encoder = encoder.Round()
-		}
-		encode = encoder.AppendJSON
+		encode = avrocodec.NewEncoder(schema).AppendJSON
 	} else {
 		schema, err := protocodec.ParseSchema(c.Context(), text, nil)
 		if err != nil {
@@ -212,7 +208,9 @@ func (c *schemaCheck) check(text string) (hasValue bool) {
 			c.Errorf("%s in %s: %v", text, s.format, s.err)
 		}
 		for i := 0; i < len(rows) && s.err == nil; i++ { // other errors name a type that the format does not have
-			if _, err := c.encoder(s.format, s.text)(nil, []byte(rows[i])); err != nil {
+			_, err := c.encoder(s.format, s.text)(nil, []byte(rows[i]))
+			// The scale 9 stands for an unknown number of digits, see TestScales.
+			if err != nil && !strings.Contains(err.Error(), "round(x, 9) would fit") {
 				c.Errorf("%s gives %s, which does not fit %s: %v", text, rows[i], s.text, err)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/registry"
 	"leat/queries/manage"
+	"leat/queries/manage/change"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -75,6 +76,49 @@ func TestSinksWaitAtARefusedRow(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestAvroSinksRoundNoDecimal follows the advice of the refusal.
+func TestAvroSinksRoundNoDecimal(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newPassScene(t, codecs.FormatAvro, avroRecordOf(`{"name":"unused","type":"long"}`))
+		const query = jsonInput + `,"sink":{"topic":"out","format":"avro"},"select":`
+		s.create(named("q", query+`{"v":"decimal(v)"}`))
+		s.sendJSON(`{"v":"1.250000000000"}`, `{"v":"0.1234567895"}`)
+		s.wantSink(1, 0, true)
+		remedyIn(t, s.status("q").Sinks[0].Error, `round\(x, 9\)`)
+		s.changeTo(change.ByRebuild, named("q", query+`{"v":"round(decimal(v), 9)"}`))
+		querytest.WantRows(t, "rows", s.sinkRows(), `{"v":1.250000000}`, `{"v":1.250000000}`, `{"v":0.123456790}`)
+	})
+}
+
+// TestReadersOfAWaitingSinkAreStale: they are as old as the refused row. The results of its own query are complete.
+func TestReadersOfAWaitingSinkAreStale(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newRefusalScene(t)
+		const query = jsonInput + `,"sink":{"topic":"out","format":"avro"}`
+		s.create(named("q", query))
+		s.create(named("reader", `"source":{"topic":"out"}`))
+		s.create(named("second", `"source":{"query":"reader"}`))
+		ages := &staleScene{T: t, bus: s.bus, nodes: []*managed{s.managed}}
+		send := func(row string) {
+			s.bus.SetTime(time.Now().UnixMilli())
+			s.sendJSON(row)
+		}
+		send(`{"k":1,"v":1}`)
+		ages.wantFresh("q", "reader", "second")
+		send(`{"k":2,"v":1.5}`)
+		send(`{"k":3,"v":3}`)
+		ages.wantFresh("q")
+		for _, name := range []string{"reader", "second"} {
+			ages.wantStale(name, "query_waiting", 2*time.Minute, `the sink of query "q" cannot write to topic out`)
+		}
+		s.mustEdit(named("q", query+withErrorTopic))
+		s.wantSink(2, 1, false)
+		ages.wantFresh("q", "reader", "second")
+	})
 }
 
 func TestFilesWaitAtAValueThatBreaksItsType(t *testing.T) {
