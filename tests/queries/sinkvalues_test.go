@@ -339,8 +339,7 @@ func (s *valueScene) csvRows(content string) (rows []string) {
 	return rows
 }
 
-// TestValuesArriveOrAreRefused sends values of each type from each format to each sink that needs no other server. The
-// sink to Kafka shares the encoder of topics.
+// TestValuesArriveOrAreRefused sends values of each type from each format to each sink that needs no other server.
 func TestValuesArriveOrAreRefused(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
