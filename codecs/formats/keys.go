@@ -53,6 +53,7 @@ type keyDecoder struct {
 	// unpinned means that a schema has become a key schema of the topic since its subjects were pinned, and
 	// namedBySubject that the names of some keys depend on that.
 	unpinned, namedBySubject bool
+	keySchemas               int // the number of those in origins that are meant for the keys of the topic
 	// firstFields has the sorted field names of the first version of "{topic}-key" that a key has had.
 	firstFields []string
 	mixesFields bool
@@ -117,8 +118,8 @@ func (d *keyDecoder) Prepare(ctx context.Context, keys [][]byte) error {
 	return nil
 }
 
-// mayBeBinary reports whether a key has the length of a long or a UUID.
-func mayBeBinary(key []byte) bool { return len(key) == 8 || len(key) == 16 }
+// mayBeBinary reports whether a key has a frame, and the length of a long or a UUID.
+func mayBeBinary(key []byte) bool { return (len(key) == 8 || len(key) == 16) && key[0] == 0 }
 
 // noteVersion notes a version of the key schema that a key has. If it is newer than the query, the state may have rows
 // of the pinned version, whose records this decoder has not seen.
@@ -161,6 +162,9 @@ func (d *keyDecoder) originOf(s *registry.Schema) (keyOrigin, error) {
 	if d.pinned != nil {
 		pinned = d.pinned.originOf(s)
 	}
+	if max(pinned, present) > otherKey {
+		d.keySchemas++
+	}
 	if pinned == ownKey || present == ownKey {
 		d.noteVersion(s)
 	}
@@ -174,7 +178,7 @@ func (d *keyDecoder) originOf(s *registry.Schema) (keyOrigin, error) {
 }
 
 // Outdated implements recordkey.Decoder. The keys of a single schema have distinct names in any case.
-func (d *keyDecoder) Outdated() bool { return d.namedBySubject && len(d.origins) > 1 }
+func (d *keyDecoder) Outdated() bool { return d.namedBySubject && d.keySchemas > 1 }
 
 // Decode implements recordkey.Decoder.
 func (d *keyDecoder) Decode(key []byte) (v codecs.Value, ambiguous bool) {
