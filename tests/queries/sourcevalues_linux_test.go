@@ -496,7 +496,8 @@ func TestValuesOfOtherSystems(t *testing.T) {
 	checks := map[string]func(*testing.T){}
 	for _, from := range slices.Concat(w.topicSources(t, r), w.postgresSources(t, r), w.uploads(t, r)) {
 		for _, to := range w.sinks() {
-			if name := from.name + "_to_" + to.name; !from.onlyKafka || strings.HasPrefix(to.name, "kafka") {
+			name := from.name + "_to_" + to.name
+			if !from.onlyKafka || strings.HasPrefix(to.name, "kafka") {
 				checks[name] = w.send(t, name, from, to)
 			}
 		}

@@ -158,15 +158,21 @@ func TestWebhookSplitsRefusedBatches(t *testing.T) {
 				t.Errorf("%+v: %v have arrived; %+v", c, arrived, s)
 			}
 			mu.Unlock()
-			if c.skipped != 9 {
-				return
-			}
-			m.mustEdit(named("q", query+withErrorTopic)) // as the status advises
-			time.Sleep(time.Minute)
-			if letters := querytest.Records(t, b, "q.errors", 0); len(letters) != 30 || m.status("q").Sinks[1].Written != 30 {
-				t.Errorf("%d dead letters have arrived; %+v", len(letters), m.status("q").Sinks)
+			if c.skipped == 9 {
+				m.wantAllLettersAfterTheAdvice(query, len(rows))
 			}
 		})
+	}
+}
+
+// wantAllLettersAfterTheAdvice adds "on_error" to the members of q, whose webhook waits.
+func (m *managed) wantAllLettersAfterTheAdvice(members string, want int) {
+	m.t.Helper()
+	m.mustEdit(named("q", members+withErrorTopic))
+	time.Sleep(time.Minute)
+	sinks := m.status("q").Sinks
+	if letters := querytest.Records(m.t, m.bus, "q.errors", 0); len(letters) != want || int(sinks[1].Written) != want {
+		m.t.Errorf("%d dead letters have arrived; %+v", len(letters), sinks)
 	}
 }
 
