@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -52,6 +53,26 @@ func TestSQLAnswers(t *testing.T) {
 	s.want(200, "", "POST", "/sql", `SELECT repeat('x', 1000) FROM generate_series(1, 500)`)
 	s.wantError(400, "invalid_sql", "POST", "/sql", `SELECT repeat('x', 1000) FROM generate_series(1, 2000)`)
 	testenv.Eventually(t, "the memory of the answers is free", func() bool { return s.server.Usage().AnswerBytes == 0 })
+}
+
+// TestSQLAnswerStartsOver: the answer has rows when the field is found, and is then written again with its column.
+func TestSQLAnswerStartsOver(t *testing.T) {
+	t.Parallel()
+	s := serve(t, func(*Config) {})
+	s.want(200, "", "POST", "/sql", `CREATE TABLE wide (id int, old int, text text) WITH (topic = 'in');
+		CREATE TABLE narrow (id int, text text) WITH (topic = 'in');
+		INSERT INTO narrow SELECT i, repeat('x', 1000) FROM generate_series(1, 4000) i;
+		INSERT INTO wide VALUES (1, 7, 'x');
+		INSERT INTO narrow SELECT 0, 'x' FROM generate_series(1, 1000)`)
+	a := s.do("POST", "/sql", strings.NewReader(`SELECT 1; SELECT * FROM "in" WHERE id = 1`))
+	var got struct {
+		Columns []any
+		Rows    []struct{ Old any }
+	}
+	if err := json.Unmarshal([]byte(a.body), &got); err != nil || strings.Count(string(a.body), `"columns"`) != 2 ||
+		len(got.Columns) != 3 || fmt.Sprint(got.Rows) != "[{<nil>} {7}]" {
+		t.Errorf("the answer is %.500s, %v", a.body, err)
+	}
 }
 
 func TestSQLNeedsScopes(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"leat/internal/memory"
 	"leat/internal/testenv"
 	"leat/log/bus"
+	"leat/queries/querytest"
 )
 
 func startupMessage(params ...string) []byte {
@@ -198,6 +200,19 @@ func TestPreparedLookupFollowsItsView(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(r.Err), "cached plan must not change result type") {
 		t.Errorf("with another type, the answer is %s, %v", r.Rows, r.Err)
 	}
+}
+
+// TestDescribedColumnsStay: a field before the sample becomes a column only if the client does not have them yet.
+func TestDescribedColumnsStay(t *testing.T) {
+	t.Parallel()
+	n := start(t, "")
+	querytest.Append(t, n.bus, 0, append([]string{`{"id":0,"old":7}`}, slices.Repeat([]string{`{"id":1}`}, 1000)...)...)
+	const statement = `SELECT * FROM "in" WHERE id = 0`
+	c := connect(t, n.url(""))
+	if r := c.ExecParams(t.Context(), statement, nil, nil, nil, nil).Read(); fmt.Sprintf("%s", r.Rows) != "[[0]]" {
+		t.Errorf("the prepared statement has the rows %s, %v", r.Rows, r.Err)
+	}
+	c.want(statement, "[[0 7]]")
 }
 
 func usedMemory() int64 {

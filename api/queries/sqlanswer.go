@@ -101,10 +101,11 @@ type jsonAnswer struct {
 
 	completed int
 	// These describe the current statement.
-	writer  *rowWriter // nil if it returns no rows
-	rows    int
-	rowsAt  int // where they begin in out
-	notices []string
+	writer    *rowWriter // nil if it returns no rows
+	rows      int
+	rowsAt    int // where they begin in out
+	columnsAt int // where the columns begin in out
+	notices   []string
 }
 
 func (a *jsonAnswer) Begin(following int) {
@@ -125,8 +126,11 @@ func (a *jsonAnswer) end() { a.out = append(a.out, '}') }
 func (a *jsonAnswer) Notice(text string) { a.notices = append(a.notices, text) }
 
 func (a *jsonAnswer) Columns(columns []statements.Column) error {
+	if a.writer == nil {
+		a.columnsAt = len(a.out)
+	}
 	a.writer = newRowWriter(columns)
-	a.out = append(a.writer.appendColumns(append(a.out, `"columns":`...)), `,"rows":[`...)
+	a.out = append(a.writer.appendColumns(append(a.out[:a.columnsAt], `"columns":`...)), `,"rows":[`...)
 	a.rowsAt = len(a.out)
 	return a.checkSize()
 }

@@ -19,6 +19,8 @@ import (
 // query would write them. A row is valid only during the call. An error ends the run. A nil function drops its rows.
 type Output struct {
 	Results, Late, DeadLetters func(row []byte) error
+	// DeadLettersFirst puts the dead letters of each epoch before its other rows.
+	DeadLettersFirst bool
 	// Details makes Results receive each row merged with the details in its record headers, as codecs.AppendDetailed
 	// writes it.
 	Details bool
@@ -185,10 +187,18 @@ func (s *scratch) Transact(_ context.Context, t bus.Txn) (bus.TxnResult, error) 
 
 func (s *scratch) apply(t bus.Txn) (bus.TxnResult, error) {
 	var result bus.TxnResult
+	isEarly := func(topic string) bool { return s.output.DeadLettersFirst && topic == output.Dead.Topic(scratchID) }
+	for _, a := range t.Appends {
+		if isEarly(a.Topic) {
+			if err := s.eachRow(a.Block, s.output.DeadLetters); err != nil {
+				return result, err
+			}
+		}
+	}
 	for _, a := range t.Appends {
 		result.Bases = append(result.Bases, s.next[a.Topic])
 		s.next[a.Topic] += log.Offset(a.Block.Count)
-		if take := s.output.of(a.Topic); take != nil {
+		if take := s.output.of(a.Topic); take != nil && !isEarly(a.Topic) {
 			if err := s.eachRow(a.Block, take); err != nil {
 				return result, err
 			}

@@ -29,7 +29,7 @@ func (s *Session) query(params []*scalar.Expr) (statements.Request, error) {
 	if b.open || b.continues || b.txn.HasWrites() || b.txn.HasMoment() {
 		r.Transaction = b.txn
 	}
-	b.queried = true
+	b.queried, r.Described = true, s.described
 	return r, nil
 }
 

@@ -125,7 +125,8 @@ func (s *Session) MayCommitAlone(ctx context.Context, p *Portal) bool {
 func (s *Session) Execute(
 	ctx context.Context, p *Portal, rows int64, pipeline bool,
 ) (tag string, suspended bool, _ error) {
-	s.block.continues = pipeline
+	s.block.continues, s.described = pipeline, p.Columns != nil
+	defer func() { s.described = false }()
 	if !p.ran && rows > 0 {
 		if err := s.openBound(ctx, p); err != nil {
 			return "", false, err
@@ -240,6 +241,7 @@ func (s *Session) openBound(ctx context.Context, p *Portal) error {
 	if err != nil {
 		return err
 	}
+	r.Described = true
 	return s.open(p, r, prepared)
 }
 

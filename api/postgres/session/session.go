@@ -72,6 +72,7 @@ type Session struct {
 	statements map[string]*Statement
 	parsed     parsedCache
 	portals    map[string]*Portal
+	described  bool // a portal is running whose columns the client knows
 	// cursors has a pgcatalog.Cursor for each portal with a name. The statement of a cursor reads it concurrently.
 	cursors     sync.Map
 	listCursors func() []pgcatalog.Cursor // saves an allocation for each request

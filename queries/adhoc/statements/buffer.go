@@ -13,7 +13,7 @@ type Buffer interface {
 	Receiver
 	// Size returns the memory of all results so far, in bytes.
 	Size() int
-	// DropRows frees the rows of the current statement, and keeps its columns.
+	// DropRows frees the rows of the current statement, and keeps its columns unless Columns is called again.
 	DropRows()
 	// Reserve waits until the results so far may stay in memory after Execute. It is not called for small ones.
 	Reserve(ctx context.Context) error

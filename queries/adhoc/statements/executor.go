@@ -95,6 +95,8 @@ type Request struct {
 	ListCursors func() []pgcatalog.Cursor
 	// Transaction gets the writes of the statements. If it is nil, each statement commits its own.
 	Transaction *Transaction
+	// Described means that the client has been told the columns of the result, so records cannot change them.
+	Described bool
 	// CopyColumns are the columns that were announced to the client for CopyData; nil if none were.
 	CopyColumns []Column
 	// Skipped, unless it is nil, is called for a statement that does nothing because of IF EXISTS or IF NOT EXISTS.

@@ -168,6 +168,49 @@ func TestReplacedBadRecord(t *testing.T) {
 	n.want(statements[0], "22P02")
 }
 
+// TestSelectWidensInferredColumns: the records before the sample get the columns that they need.
+func TestSelectWidensInferredColumns(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.produce("in", nil, `{"id":0,"p":1.5,"odd":"x","error":"disk full","code":28,"none":null}`)
+	n.produce("in", nil, `{"id":1,"code":0.5}`)
+	for i := range 1500 {
+		n.produce("in", nil, fmt.Sprintf(`{"id":%d,"p":2,"odd":1}`, i+2))
+	}
+	for statement, want := range map[string]string{
+		`SELECT sum(p) FROM "in"`:                             "3001.5",
+		`SELECT round(sum(p), 2), min(round(p, 2)) FROM "in"`: "3001.50|1.50",
+		`SELECT count(odd) FROM "in"`:                         "1501",
+		`SELECT max(odd) FROM "in"`:                           "22P02",
+		`SELECT * FROM "in" WHERE id = 0`:                     `0|1.5|"x"|disk full|28`,
+		`SELECT * FROM "in" ORDER BY id OFFSET 1 LIMIT 1`:     "1|NULL|NULL|NULL|0.5",
+	} {
+		n.want(statement, want)
+	}
+	n.wantOf(Request{SQL: `SELECT sum(p)::text FROM "in"`, Described: true}, "3001.5")
+	n.wantNamed(Request{SQL: `SELECT sum(p) FROM "in"`, Described: true}, `Declare "p" of "in" as double precision`)
+}
+
+// TestSelectStartsOverInABuffer: the rows in a buffer have not been sent, so they can still get another column.
+func TestSelectStartsOverInABuffer(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	const records = 6000
+	for i := range records {
+		if i == records-1500 {
+			n.produce("in", nil, `{"id":-1,"error":"disk full"}`)
+		}
+		n.produce("in", nil, fmt.Sprintf(`{"id":%d,"text":"%01000d"}`, i, 0))
+	}
+	b := &smallBuffer{most: records + 1}
+	if err := n.Execute(t.Context(), Request{SQL: `SELECT * FROM "in"`}, b); err != nil {
+		t.Fatal(err)
+	}
+	if got := b.done[0]; len(got.Columns) != 3 || len(got.Rows) != records+1 || len(got.Rows[0]) != 3 || got.Notices != nil {
+		t.Errorf("%d rows with the columns %v, and the notices %q", len(got.Rows), got.Columns, got.Notices)
+	}
+}
+
 func TestInferredColumnsWarn(t *testing.T) {
 	t.Parallel()
 	n := start(t, Limits{})
@@ -175,7 +218,7 @@ func TestInferredColumnsWarn(t *testing.T) {
 	for i := range 1000 {
 		n.produce("in", nil, fmt.Sprintf(`{"id":%d}`, i+1))
 	}
-	n.wantNamed(Request{SQL: `SELECT * FROM "in" WHERE id = 0`}, `leaves out the field "error"`,
+	n.wantNamed(Request{SQL: `SELECT * FROM "in" WHERE id = 0`, Described: true}, `leaves out the field "error"`,
 		`CREATE TABLE "in" (id bigint, error text)`)
 	n.wantNamed(Request{SQL: `SELECT max(id / 3) FROM "in"`}, "333; a division", `CREATE TABLE "in" (id bigint)`)
 	n.wantNamed(Request{SQL: `SELECT max(n * 100 / 7) FROM (SELECT id + 1 AS n FROM "in" LIMIT 5) s`}, "a division")

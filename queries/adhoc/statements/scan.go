@@ -109,7 +109,11 @@ func (e *execution) scanTables(
 	}
 	run := snapshot.Run{
 		Plan: plan, Tables: tables, Moment: q.moment, MemoryBytes: e.config.Limits.MemoryBytes, Row: out.addJSON,
+		TakesFields: q.takesFields,
 	}
+	// A statement can get wider columns only before its first row. With a limit, it may end before the record.
+	run.FailsFirst = q.takesFields != nil && q.Limit < 0 &&
+		slices.ContainsFunc(q.catalog.Found(), (*sqltable.Definition).NeedsSample)
 	if l := q.Leading(); l != nil && len(tables) == 1 && tables[0].Times != nil && tables[0].Times.Column == l.Column {
 		if found, err := e.scanLeading(ctx, run, l, out, notices); found || err != nil {
 			return err

@@ -33,7 +33,8 @@ type bound struct {
 	// pending returns snapshot.Table.Pending for a topic. It is nil if only committed rows are read.
 	pending func(topic string) *snapshot.Pending
 	// onMoment, unless it is nil, is called when the moment has been fixed.
-	onMoment func(context.Context, *snapshot.Moment) error
+	onMoment    func(context.Context, *snapshot.Moment) error
+	takesFields func() bool // see snapshot.Run
 }
 
 // changedTopic is the topic to which a statement writes. The statement has already waited for it when its SELECT runs.
@@ -97,14 +98,14 @@ func (q bound) columns() []Column {
 	return columns
 }
 
-// answer runs s, and sends its rows to the receiver. If a view is rebuilt or an enum gains a label before the first row
-// is sent, the statement is bound again. That may change its columns, so they are sent only with the first row.
+// answer runs s, and sends its rows to the receiver. If a view is rebuilt, an enum gains a label or a record needs
+// other inferred columns before the first row is sent, the statement is bound again. That may change its columns, so
+// they are sent only with the first row.
 func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ error) {
-	for attempt := 1; ; attempt++ {
-		q, err := e.bindAnswer(ctx, s)
-		if err != nil {
-			return "", err
-		}
+	buffer, _ := e.to.(Buffer)
+	keepsFields := e.Described
+	q, err := e.bindAnswer(ctx, s)
+	for attempt := 1; err == nil; attempt++ {
 		described := false
 		describe := func() error {
 			if described {
@@ -113,11 +114,49 @@ func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ er
 			described = true
 			return e.to.Columns(q.columns())
 		}
-		count, err := e.answerBound(ctx, s, q, describe)
-		if err == nil || described || attempt == maxBindings || !errors.Is(err, errLabelsChanged) && !e.isReplaced(q) {
-			return "SELECT " + strconv.FormatInt(count, 10), cmp.Or(describe(), err)
+		mayWiden := func() bool { return (!described || buffer != nil) && attempt < maxBindings }
+		q.takesFields = func() bool { return !keepsFields && mayWiden() }
+		count, failure := e.answerBound(ctx, s, q, describe)
+		if misfit, is := errors.AsType[*snapshot.MisfitError](failure); is && mayWiden() {
+			wider, ok := q.holding(misfit.Misfits)
+			if ok && (!e.Described || slices.Equal(wider.columns(), q.columns())) {
+				q = wider
+			} else if misfit.Cause != nil {
+				return "", cmp.Or(describe(), failure)
+			}
+			keepsFields = keepsFields || !ok
+			if described {
+				buffer.DropRows()
+			}
+			continue
 		}
+		if failure == nil || described || attempt == maxBindings ||
+			!errors.Is(failure, errLabelsChanged) && !e.isReplaced(q) {
+			return "SELECT " + strconv.FormatInt(count, 10), cmp.Or(describe(), failure)
+		}
+		q, err = e.bindAnswer(ctx, s)
 	}
+	return "", err
+}
+
+// holding binds q again with the columns that some records need. As in a continuous query, a column becomes text or
+// jsonb only if the statement merely passes it on, and numeric if the statement is invalid with double precision.
+func (q bound) holding(misfits []sqltable.Misfit) (_ bound, ok bool) {
+	m, catalog := misfits[0], q.catalog.Holding(misfits)
+	if catalog == nil || sqltable.ChangesMeaning(slices.Values(q.catalog.Found()), m) && !q.OnlyPasses(m.Column) {
+		return q, false
+	}
+	again, err := q.BindWith(catalog)
+	switch {
+	case err != nil && len(misfits) == 1 && m.Type == sqltype.Float8:
+		m.Type = sqltype.Numeric
+		return q.holding([]sqltable.Misfit{m})
+	case err != nil:
+		return q, false
+	}
+	again.Warnings = append(again.Warnings, catalog.Warnings()...)
+	q.Query, q.catalog = again, catalog
+	return q, true
 }
 
 // maxBindings limits the attempts of answer. Each view that the statement reads may switch at another time.

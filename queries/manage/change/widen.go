@@ -3,6 +3,7 @@ package change
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -79,7 +80,7 @@ func (s *Service) planWidening(
 	if tables == nil {
 		return "no wider type has room for the value", nil
 	}
-	if v.SQL.ChangesMeaning(m) {
+	if sqltable.ChangesMeaning(maps.Values(v.SQL.Tables), m) {
 		readers, err := s.catalogue.Readers(q.Name) // they would get the new type too
 		if err != nil {
 			return "", err

@@ -80,7 +80,7 @@ func (b *badRecords) add(letter []byte) error {
 	case b.ended != nil && !(isUnread && table.Changes):
 		return nil
 	case dead.Offset == nil || !bus.ValidTopic(dead.Topic):
-		return e
+		return withMisfit(e, dead.Reason)
 	}
 	at, isPresent := b.topics.inLog(dead.Topic, position{int32(*dead.Partition), log.Offset(*dead.Offset)})
 	if isUnread && table.SkipsBadRecords() {
@@ -88,7 +88,7 @@ func (b *badRecords) add(letter []byte) error {
 		return nil
 	}
 	if e.Hint != "" && !isUnread {
-		return e
+		return withMisfit(e, dead.Reason)
 	}
 	hint := at.sentence(dead.Topic)
 	if e.Hint != "" {
@@ -100,7 +100,7 @@ func (b *badRecords) add(letter []byte) error {
 	if !isPresent && b.count == 0 {
 		hint += b.guidHint(dead.Topic, at)
 	}
-	err := e.WithHint("%s", hint+" "+badRecordAdvice(table.Definition))
+	err := withMisfit(e.WithHint("%s", hint+" "+badRecordAdvice(table.Definition)), dead.Reason)
 	if !table.Changes || table.Versioned || isPresent || table.Key != nil && table.Writable() != nil {
 		return err
 	}

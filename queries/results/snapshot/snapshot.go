@@ -149,6 +149,11 @@ type Run struct {
 	Row func(row []byte) error
 	// DeadLetter, if not nil, gets each row that fails, and the run continues as far as engine.Strictness lets it.
 	DeadLetter func(letter []byte) error
+	// TakesFields reports whether the statement can still be bound again, with the fields that * leaves out. The run then
+	// ends with a MisfitError, and otherwise adds a notice. It may be nil.
+	TakesFields func() bool
+	// FailsFirst withholds the rows of the epoch in which a row fails.
+	FailsFirst bool
 	// Counts, if not nil, receives the counters at the end of the run.
 	Counts *checkpoint.RowCounts
 	// Steps is engine.Output.Steps. It may be nil.
@@ -171,8 +176,8 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 		options.Workers = 1
 	}
 	bad := newBadRecords(topics, run.Tables)
-	out := bad.output(run.Row)
-	out.Steps = run.Steps
+	out := bad.output(topics.rowFunc(run))
+	out.Steps, out.DeadLettersFirst = run.Steps, run.FailsFirst
 	var strictness *engine.Strictness // bad is stricter
 	if run.DeadLetter != nil {
 		out.DeadLetters, strictness = run.DeadLetter, &engine.Strictness{}
@@ -187,7 +192,7 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 		*run.Counts = last.Rows
 	}
 	if ctx.Err() == nil { // also if Row has stopped the run because it has enough rows
-		err = cmp.Or(bad.finish(ctx, notices), err)
+		err = cmp.Or(topics.checkFields(run), bad.finish(ctx, notices), err)
 	}
 	for _, w := range topics.watches {
 		w.report(notices)

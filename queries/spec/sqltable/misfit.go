@@ -2,6 +2,7 @@ package sqltable
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 
 // Inferred columns are a guess. A record that contradicts it is valid, so its error names the column that would hold
 // it. The runner of a continuous query stops there, and package change replaces the query by one with that column.
+// A statement that runs once is bound again.
 
 // Misfit is the column that a table needs for one of its records: an inferred one with a wider type, or a further one.
 type Misfit struct {
@@ -70,6 +72,15 @@ func (d *Definition) misfitOf(column string, of sqltype.Base, v codecs.Value) Mi
 		wider = sqltype.Text
 	}
 	return Misfit{d.Name, column, wider}
+}
+
+// FurtherType returns the type of the column for a member that d lacks, if its earlier values have the type before. It
+// is Unknown as long as the member needs no column.
+func (d *Definition) FurtherType(name string, before sqltype.Base, v codecs.Value) sqltype.Base {
+	if v.IsNull() || !d.takesColumn(name) {
+		return before
+	}
+	return widened(before, d.misfitOf(name, sqltype.Unknown, v).Type)
 }
 
 // cellError returns the error for a value that does not fit a column.
@@ -180,8 +191,8 @@ func (c *Catalog) MarkStarred(bind func(Resolver) (*sql.Query, error)) {
 
 // ChangesMeaning reports whether the column of a Misfit would read earlier values as another kind of value: times as
 // text, or anything as jsonb. They would then compare and sort differently.
-func (p *Pins) ChangesMeaning(m Misfit) bool {
-	for _, d := range p.Tables {
+func ChangesMeaning(tables iter.Seq[*Definition], m Misfit) bool {
+	for d := range tables {
 		if at := d.index(m.Column); d.Name == m.Table && at >= 0 {
 			before := d.Columns[at].Type.Base
 			if after := widened(before, m.Type); after != before && (after == sqltype.Text || after == sqltype.JSONB) {
@@ -192,25 +203,36 @@ func (p *Pins) ChangesMeaning(m Misfit) bool {
 	return false
 }
 
+// holding returns a copy of d with the column of a Misfit, or nil if d has no inferred one to widen.
+func (d *Definition) holding(m Misfit) *Definition {
+	if d.Name != m.Table {
+		return nil
+	}
+	wider := d.clone()
+	switch at := d.index(m.Column); {
+	case at < 0 && d.Sampled:
+		wider.Columns = append(wider.Columns, Column{Name: m.Column, Type: sqltype.Of(m.Type), Inferred: true})
+	case at >= 0 && d.Columns[at].Inferred && widened(d.Columns[at].Type.Base, m.Type) != d.Columns[at].Type.Base:
+		wider.Columns[at].Type = sqltype.Of(widened(d.Columns[at].Type.Base, m.Type))
+	default:
+		return nil
+	}
+	return wider
+}
+
 // Holding returns pins whose tables have the column of a Misfit, or nil if they have no inferred one to widen. With a
 // further column, a table also gets the others that it has in present, so that these need no replacement of their own.
 func (p *Pins) Holding(m Misfit, present Resolver) *Pins {
 	next, changed := p.Clone(), false
 	for name, d := range p.Tables {
-		if d.Name != m.Table {
+		wider := d.holding(m)
+		if wider == nil {
 			continue
 		}
-		wider := d.clone()
-		switch at := d.index(m.Column); {
-		case at < 0 && d.Sampled:
-			wider.Columns = append(wider.Columns, Column{Name: m.Column, Type: sqltype.Of(m.Type), Inferred: true})
+		if len(wider.Columns) > len(d.Columns) {
 			if now, err := present.Resolve(d.again(Request{})); err == nil && now.Sampled {
 				wider.AddColumns(now)
 			}
-		case at >= 0 && d.Columns[at].Inferred && widened(d.Columns[at].Type.Base, m.Type) != d.Columns[at].Type.Base:
-			wider.Columns[at].Type = sqltype.Of(widened(d.Columns[at].Type.Base, m.Type))
-		default:
-			continue
 		}
 		next.Tables[name], changed = wider, true
 	}
@@ -218,4 +240,26 @@ func (p *Pins) Holding(m Misfit, present Resolver) *Pins {
 		return nil
 	}
 	return next
+}
+
+// Holding is like Pins.Holding for the catalog of a statement that has been bound.
+func (c *Catalog) Holding(misfits []Misfit) *Catalog {
+	next, copies, changed := *c, map[*entry]*entry{}, false
+	next.entries = map[string]*entry{}
+	for name, e := range c.entries {
+		if copies[e] == nil { // several names may share an entry
+			own := *e
+			for _, m := range misfits {
+				if wider := own.whole.holding(m); wider != nil {
+					own.whole, changed = wider, true
+				}
+			}
+			own.table, copies[e] = own.whole.table(c.once), &own
+		}
+		next.entries[name] = copies[e]
+	}
+	if !changed {
+		return nil
+	}
+	return &next
 }
