@@ -50,6 +50,9 @@ func (s *sealer) seal(markers []*checkpoint.IdleMarker, completed bool) (next ch
 	if next, err = s.nextCheckpoint(); err != nil {
 		return next, err
 	}
+	if err := s.warnings.checkFirstKeys(s.store.LastEpoch(), &next); err != nil {
+		return next, err
+	}
 	next.Completed = completed
 	if completed {
 		next.CatchUp = nil

@@ -63,6 +63,27 @@ func (w *warnings) checkFirstTimes(last *checkpoint.Checkpoint) error {
 	return nil
 }
 
+// checkFirstKeys is like checkFirstTimes for the keys of joins. The sides may get their first records in different
+// epochs, so it looks at each epoch that begins a source.
+func (w *warnings) checkFirstKeys(last, next *checkpoint.Checkpoint) error {
+	hasRead := func(c *checkpoint.Checkpoint, source int) bool {
+		return slices.ContainsFunc(c.Sources[source].Partitions, func(p checkpoint.PartitionProgress) bool {
+			return p.Offset > p.From
+		})
+	}
+	if w.flow.strictness == nil || w.once || w.flow.plan.IsOnce() {
+		return nil
+	}
+	for i := range last.Sources {
+		if !hasRead(last, i) && hasRead(next, i) && w.flow.plan.ExpectsKinds() {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			defer cancel()
+			return w.flow.plan.CheckJoinKeys(ctx, w.flow.topics)
+		}
+	}
+	return nil
+}
+
 // lasting returns the permanent warnings, sorted by text. They come from the last checkpoint, the plan, the job, the
 // operators and the decoders.
 func (w *warnings) lasting(last *checkpoint.Checkpoint, ofOperators []string) spec.Warnings {

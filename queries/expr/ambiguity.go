@@ -96,7 +96,7 @@ func ambiguousNames(text string) (found []Ambiguity) {
 	return found
 }
 
-// uses finds the fields whose numbers a function reads as milliseconds, and those that are compared with literals.
+// uses finds the fields whose numbers are read as milliseconds, and those that are compared with literals.
 func (e *Expr) uses() (found []Ambiguity) {
 	switch {
 	case e == nil:
@@ -114,6 +114,9 @@ func (e *Expr) uses() (found []Ambiguity) {
 	case e.op >= opEq && e.op <= opGe:
 		for i, a := range e.args {
 			other := e.args[1-i]
+			if a.op == opField && other.isInstant() && !a.isInstant() {
+				found = append(found, Ambiguity{Field: a.path, Text: e.String(), Milliseconds: true})
+			}
 			switch {
 			case a.op != opField || other.op != opLiteral:
 			case functions.IsTimeText(other.value):
@@ -132,4 +135,18 @@ func (e *Expr) uses() (found []Ambiguity) {
 		found = append(found, a.uses()...)
 	}
 	return found
+}
+
+// isInstant reports whether e is known to be a number of milliseconds since 1970.
+func (e *Expr) isInstant() bool {
+	switch e.op {
+	case opLiteral:
+		return e.instant
+	case opAdd, opSub:
+		return e.args[0].isInstant() && e.args[1].op == opLiteral && !e.args[1].instant
+	case opCall, opField:
+		t := e.Type()
+		return e.op == opCall && e.call.Name == "epoch_ms" || t.Logical == codecs.LogicalTimestamp && t.Kinds.Has(codecs.Int)
+	}
+	return false
 }

@@ -41,19 +41,24 @@ func symbolMistake(field *Expr, v codecs.Value) string {
 	if v.Kind != codecs.String || slices.Contains(enum.Symbols, v.Str) {
 		return ""
 	}
-	hint := suggest.DidYouMean(v.Str, enum.Symbols)
+	return UnknownSymbol(enum, v.Str, fmt.Sprintf("string(%s)", field))
+}
+
+// UnknownSymbol describes a text that is no symbol of an enum. asText is an expression that can be compared with it.
+func UnknownSymbol(enum *codecs.Enum, text, asText string) string {
+	hint := suggest.DidYouMean(text, enum.Symbols)
 	// In Protobuf, the symbols usually begin with the name of their enum.
-	isLongForm := func(symbol string) bool { return strings.HasSuffix(symbol, "_"+strings.ToUpper(v.Str)) }
+	isLongForm := func(symbol string) bool { return strings.HasSuffix(symbol, "_"+strings.ToUpper(text)) }
 	if i := slices.IndexFunc(enum.Symbols, isLongForm); i >= 0 {
 		hint = fmt.Sprintf("; did you mean %q?", enum.Symbols[i])
 	}
-	letters := withoutPunctuation(v.Str)
+	letters := withoutPunctuation(text)
 	isAlike := func(symbol string) bool { return strings.EqualFold(withoutPunctuation(symbol), letters) }
 	if i := slices.IndexFunc(enum.Symbols, isAlike); i >= 0 {
 		hint = fmt.Sprintf("; did you mean %q?", enum.Symbols[i])
 	}
-	return fmt.Sprintf("the enum has no symbol %q (for one of another version of the schema, compare string(%s))%s",
-		v.Str, field, hint)
+	return fmt.Sprintf("the enum has no symbol %q (for one of another version of the schema, compare %s)%s",
+		text, asText, hint)
 }
 
 func withoutPunctuation(s string) string {

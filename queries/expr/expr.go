@@ -59,6 +59,7 @@ type Expr struct {
 	apply     applyFunc                       // arithmetic with times; nil for that of numbers and texts
 	byTime    bool                            // a comparison: see texttimes.go
 	textZone  *time.Location                  // opField, byTime: of times in text that name none; nil = UTC
+	instant   bool                            // opLiteral: see isInstant
 	ofPattern bool                            // opEach: see Settings.OfPattern
 }
 
@@ -199,7 +200,9 @@ func newOperation(e *Expr) (*Expr, error) {
 	if v.IsNull() || functions.KindOf(v.Kind)&KindOther != 0 {
 		return e, nil // there are no literals of other kinds
 	}
-	return literal(v), nil
+	folded := literal(v)
+	folded.instant = e.isInstant()
+	return folded, nil
 }
 
 // newLogic joins operands with opAnd or opOr to one flat list in order of evaluation.

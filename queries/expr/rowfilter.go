@@ -10,11 +10,10 @@ import (
 
 // AdaptToRows prepares a condition that was parsed without types for rows of a type, which may be nil. A text that is
 // compared with a member that has a time in milliseconds, such as window_start, is read as a time, in zone if it names
-// none. It returns Mistakes, Warnings, and the comparisons that cannot hold for this type. Unlike parsing with the
-// type, this refuses nothing, and the condition still works for rows of another type. It changes e, so it must be
-// called before e is shared.
-func (e *Expr) AdaptToRows(row *codecs.Type, zone *time.Location) (warnings []string) {
-	warnings = append(e.Mistakes(), e.Warnings()...)
+// none. It returns Mistakes, and the comparisons that cannot hold for this type. Unlike after parsing with the type,
+// the condition still works for rows of another type. It changes e, so it must be called before e is shared.
+func (e *Expr) AdaptToRows(row *codecs.Type, zone *time.Location) (mistakes []string) {
+	mistakes = e.Mistakes()
 	e.visit(func(part *Expr) {
 		if row == nil || (part.op < opEq || part.op > opGe) && part.op != opIn {
 			return
@@ -31,20 +30,27 @@ func (e *Expr) AdaptToRows(row *codecs.Type, zone *time.Location) (warnings []st
 			}
 			if t.Logical == codecs.LogicalTimestamp && t.Kinds.Has(codecs.Int) && !t.Kinds.Has(codecs.String) {
 				if err := part.readTimes(codecs.Instants{Zone: zone}); err != nil {
-					warnings = append(warnings, fmt.Sprintf(`%s is a time: %v; write one like "2024-03-05T14:07:00Z"`, a, err))
+					mistakes = append(mistakes, fmt.Sprintf(`%s is a time: %v; write one like "2024-03-05T14:07:00Z"`, a, err))
 				}
 				return
 			}
-			if a.changes == nil { // converted values are also compared across kinds
+			// Converted values are also compared across kinds, and JSON has bytes and NaN as texts.
+			if a.changes == nil && !t.Kinds.Has(codecs.Bytes) && !(t.Kinds.Has(codecs.Float) && part.namesNonFinite()) {
 				member := *a
-				member.kinds, typed.args[i] = KindsOf(t.Kinds|t.Cells()), &member
+				member.kinds, typed.args[i] = KindsOf(t.Kinds|t.Possible()), &member
 			}
 		}
-		if text := typed.futility(); text != "" && !slices.Contains(warnings, text) {
-			warnings = append(warnings, text)
+		if text := typed.futility(); text != "" && !slices.Contains(mistakes, text) {
+			mistakes = append(mistakes, text)
 		}
 	})
-	return warnings
+	return mistakes
+}
+
+// namesNonFinite reports whether a comparison has the text of a number that JSON lacks.
+func (e *Expr) namesNonFinite() bool {
+	is := func(v codecs.Value) bool { return slices.Contains([]string{"NaN", "Infinity", "-Infinity"}, v.Str) }
+	return slices.ContainsFunc(e.list, is) || slices.ContainsFunc(e.args, func(a *Expr) bool { return is(a.value) })
 }
 
 // readTimes replaces the texts in a comparison with the milliseconds of the times that they name. After an error, the

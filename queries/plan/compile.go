@@ -53,6 +53,7 @@ func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings,
 		b.Invalid(cmp.Or(at, q.SQL, q.At), "%v", failure.err)
 		return nil, nil, b.Problems()
 	}
+	b.Query.Mistakes = append(b.Query.Mistakes, unknownSymbols(b.Binding)...)
 	p.describe(b)
 	if problems := p.checkSize(); problems != nil {
 		return nil, nil, problems

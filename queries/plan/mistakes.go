@@ -7,9 +7,14 @@ import (
 	"leat/codecs"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/expr"
 	"leat/queries/plan/internal/lint"
 	"leat/queries/plan/internal/rowformat"
+	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/spec"
+	"leat/queries/spec/sqltable"
+	"leat/queries/sql"
+	"leat/queries/sql/scalar"
 )
 
 // mistakes returns those that need no records.
@@ -18,6 +23,27 @@ func (p *Plan) mistakes() (all []spec.Mistake) {
 		all = append(all, stage.Mistakes...)
 	}
 	return all
+}
+
+// unknownSymbols finds the texts that a statement compares with the enum of a schema, and that are not its symbols.
+func unknownSymbols(b *sourcebind.Binding) (mistakes []spec.Mistake) {
+	s := b.Query.Statement
+	if s == nil || !slices.ContainsFunc(s.Tables.Found(), func(d *sqltable.Definition) bool { return d.HasSchema }) {
+		return nil
+	}
+	schema := func(t *sql.Table, c *sql.Column) *codecs.Type {
+		if d := s.Tables.Definition(t); d == nil || !d.HasSchema {
+			return nil
+		}
+		return b.SchemaType(t, c)
+	}
+	s.ComparedSymbols(schema, func(value *scalar.Expr, enum *codecs.Enum, text string) {
+		if !slices.Contains(enum.Symbols, text) {
+			text = expr.UnknownSymbol(enum, text, value.String()+" || ''")
+			mistakes = append(mistakes, spec.Mistake{At: b.Query.SQL, Text: value.String() + ": " + text})
+		}
+	})
+	return slices.Compact(mistakes)
 }
 
 // Mistakes returns the problems for which a new or changed query is refused although it has a plan. If n has Records,
@@ -38,6 +64,11 @@ func (p *Plan) MistakesIn(ctx context.Context, given func(topic string) []log.Re
 // MistakesInTopics returns an error if the last records of its topics contradict the query.
 func (p *Plan) MistakesInTopics(ctx context.Context, topics bus.Topics) error {
 	return p.refusal(Names{Topics: topics, Records: topics}.linter(p).MistakesInTopics(ctx))
+}
+
+// CheckJoinKeys returns an error if the last records of its topics show that the keys of a join are never equal.
+func (p *Plan) CheckJoinKeys(ctx context.Context, topics bus.Topics) error {
+	return p.refusal(Names{Topics: topics, Records: topics}.linter(p).UnequalKeys(ctx))
 }
 
 // CheckStored returns an error if a stored query has a mistake that stops it.

@@ -24,7 +24,9 @@ func (n Names) CompileSQL(ctx context.Context, tables *sqltable.Catalog, bound *
 	p, _, problems := n.compileParsed(ctx, q, problems)
 	if len(problems) == 0 && n.History != nil {
 		newest := func(topic string) [][]byte { return n.History.Newest(ctx, topic) }
-		problems = p.query.ProblemsOf(n.linter(p).Mistakes(ctx, newest))
+		l := n.linter(p)
+		l.IsSelect = true
+		problems = p.query.ProblemsOf(l.Mistakes(ctx, newest))
 	}
 	if len(problems) == 0 {
 		p.Notices = append(p.Notices, n.guidNotices(ctx, p)...)

@@ -154,7 +154,7 @@ func (n Names) TableGaps(ctx context.Context, p *Plan) []sample.TableGap {
 
 // UnequalKeys describes the keys of joins that never match because of their types. n needs Topics and Records.
 func (n Names) UnequalKeys(ctx context.Context, p *Plan) spec.Warnings {
-	return n.linter(p).UnequalKeys(ctx)
+	return lint.Texts(n.linter(p).UnequalKeys(ctx))
 }
 
 // WaitRemedy advises how to release the rows that wait for idle partitions. n needs Topics, and should have Records.

@@ -83,6 +83,7 @@ type Query struct {
 	Named      []*Table // the tables and views in the text itself, whether or not they are read
 	Namespaces []string // those in which keys are looked up
 	Warnings   []string
+	Mistakes   []string // see spec.Mistake
 	// Strings has the quoted literals, including those of the views that are read. It is not set with Options.Once.
 	Strings []string
 	// Compared has the enums whose order the result depends on, and citext if it may depend on its rules.
@@ -313,6 +314,11 @@ func (q *Query) PassedTypes(schema logical.SchemaTypes) []*codecs.Type {
 // GroupedValues is logical.GroupedValues.
 func (q *Query) GroupedValues(schema logical.SchemaTypes, wanted func(*codecs.Type) bool) []string {
 	return logical.GroupedValues(q.root, schema, wanted)
+}
+
+// ComparedSymbols is logical.ComparedSymbols.
+func (q *Query) ComparedSymbols(schema logical.SchemaTypes, visit func(*scalar.Expr, *codecs.Enum, string)) {
+	logical.ComparedSymbols(q.root, schema, visit)
 }
 
 // Explain describes the plan, with a line for each operation.

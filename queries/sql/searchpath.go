@@ -3,6 +3,7 @@ package sql
 import (
 	"cmp"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -147,6 +148,26 @@ func (b *binder) respell(at int, prefix string) {
 		b.bound.respelled = map[int]string{}
 	}
 	b.bound.respelled[at] = prefix
+}
+
+// BareTables returns the names of tables in a SELECT that have no schema, except those that a WITH defines.
+func (s *Select) BareTables() (list []Object) {
+	var with []string
+	walk(reflect.ValueOf(s.node), func(node any) {
+		switch n := node.(type) {
+		case *ast.CommonTableExpr:
+			with = append(with, n.Ctename)
+		case *ast.RangeVar:
+			list = append(list, objectOf(int(n.Location), n.Schemaname, n.Relname))
+		case *ast.FuncCall:
+			if len(n.Args) > 0 && slices.ContainsFunc(identifiers(n.Funcname), isStreamFunction) {
+				if path := identifiers(n.Args[0].GetColumnRef().GetFields()); path != nil {
+					list = append(list, objectOf(int(placeOf(n.Args[0])), path...))
+				}
+			}
+		}
+	})
+	return slices.DeleteFunc(list, func(o Object) bool { return !o.Bare || slices.Contains(with, o.Table) })
 }
 
 // WithFullNames returns the text of the SELECT so that it means the same with the zero Path. The text begins at an

@@ -178,13 +178,13 @@ func (l *level) windowZone(function string, at place, given *ast.Node) string {
 	return cmp.Or(zones...)
 }
 
-// roundToSeconds rounds up the lengths of windows whose bounds are integers of seconds.
+// roundToSeconds rounds up the lengths of windows whose bounds are integers of seconds, for stored queries.
 func (l *level) roundToSeconds(function string, w *relation.Window) {
 	for _, ms := range []*int64{&w.TumblingMs, &w.EveryMs, &w.HoppingMs, &w.SessionMs} {
 		rounded := (*ms + 999) / 1000 * 1000
 		if rounded != *ms {
-			l.bound.Warnings = append(l.bound.Warnings, fmt.Sprintf("the time of %s() counts whole seconds, so the length "+
-				"of %d ms is rounded up to %d ms: for shorter lengths, declare the column as timestamptz", function, *ms, rounded))
+			l.bound.Mistakes = append(l.bound.Mistakes, fmt.Sprintf("the time of %s() counts whole seconds, so a length "+
+				"cannot be %d ms: write '%d seconds', or declare the column as timestamptz", function, *ms, rounded/1000))
 		}
 		*ms = rounded
 	}

@@ -127,20 +127,18 @@ func TestViewWarnings(t *testing.T) {
 	}
 
 	for _, f := range []struct {
-		filter, warning string
-		found           bool
+		filter string
+		found  bool
 	}{
-		{`window_start >= "2024-03-01T00:00:00Z"`, "", true},
-		{`"2024-03-05T11:01:00+01:00" == window_end`, "", true},
-		{`window_start in ["2024-03-05T10:00:00Z"]`, "", true},
-		{`window_start < "2024-03-01T00:00:00Z"`, "", false},
-		{`n == "1"`, "is never true", false},
-		{`n in ["1"]`, "is never true", false},
+		{`window_start >= "2024-03-01T00:00:00Z"`, true},
+		{`"2024-03-05T11:01:00+01:00" == window_end`, true},
+		{`window_start in ["2024-03-05T10:00:00Z"]`, true},
+		{`window_start < "2024-03-01T00:00:00Z"`, false},
 	} {
 		for _, how := range []string{"", "--format csv", "--format ndjson", "--format prometheus", to} {
 			got := d.do("", "query view q "+how+" --filter", f.filter)
 			found := strings.Contains(got.out, "York") || strings.HasPrefix(got.out, "1 row")
-			if found != f.found || !strings.Contains(got.err, f.warning) || (got.err == "") != (f.warning == "") {
+			if found != f.found || got.err != "" {
 				t.Errorf("%s with %s: %+v", f.filter, how, got)
 			}
 		}
@@ -150,7 +148,7 @@ func TestViewWarnings(t *testing.T) {
 		}
 		reset, err := changes.Next()
 		changes.Close()
-		if err != nil || (reset.Warnings == nil) != (f.warning == "") {
+		if err != nil || reset.Warnings != nil {
 			t.Errorf("%s, followed: %+v, %v", f.filter, reset, err)
 		}
 	}

@@ -384,12 +384,8 @@ func TestWarningsAboutColumns(t *testing.T) {
 			{typed, changeTable, "note > 5", "note is string"},
 			{mongo, changeTable, "optional", ""},
 			{mongo, changeTable, "staus", "did you mean status?"},
-			{typed, `"source":{"topic":"in"}`, "due", `add "envelope": "debezium" to the source`},
 		} {
 			heartbeats := strings.Split(strings.Repeat(`{"ts_ms":1} `, 9), " ")
-			if !strings.Contains(c.source, "envelope") {
-				heartbeats = nil
-			}
 			m := startManager(t, querytest.Bus(t, append([]string{c.record}, heartbeats...)), "one")
 			_, warnings, problems := m.Changes.CompileSpec(t.Context(),
 				fmt.Appendf(nil, `{"name":"q",%s,"select":{"x":%q}}`, c.source, c.x))

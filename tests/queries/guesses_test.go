@@ -14,6 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/manage"
 	"leat/queries/querytest"
+	"leat/queries/results/view"
 	"leat/queries/source/store"
 	"leat/queries/stored/catalogue"
 )
@@ -122,6 +123,92 @@ func TestSpecsThatCannotBeMeant(t *testing.T) {
 	})
 }
 
+func TestComparisonsThatCannotBeMeant(t *testing.T) {
+	records := []string{
+		`{"ts":1796083200,"ms":1796083200000,"zip":"10115","paid":true,"said":"true","bit":1,"at":"2026-01-01T10:00:00Z"}`,
+		`{"ts":1796083201,"ms":1796083201000,"zip":"01234","paid":false,"said":"no","bit":0,"at":"2026-01-01T10:00:00.000Z"}`,
+	}
+	withRecords(t, "", records, func(s *sourceScene) {
+		const count, none, one, two = totalOfIn + `{"n":"count()"}`, "", `{"n":1}`, `{"n":2}`
+		filter := func(condition string) string { return `"filter":"` + condition + `",` + count }
+		toMs, asMs := remedy{"int(ts) * 1000", "ts >", "int(ts) * 1000 >", two}, remedy{"write int(ts)", "ts >", "int(ts) >", none}
+		s.wantRefusal(filter("ts > now() - duration('365d')"), toMs)
+		s.wantRefusal(`"source":{"topic":"in","filter":"ts > now() - duration('365d')"},"aggregate":{"n":"count()"}`, toMs)
+		s.wantRefusal(filter("ts > epoch_ms('2026-01-01T00:00:00Z')"), toMs, asMs)
+		s.wantRefusal(filter("ts > epoch_ms('2026-01-01T00:00:00Z') - duration('1d')"), toMs, asMs)
+		s.wantRefusal(filter("ts > epoch_ms(at)"), toMs, asMs)
+		s.wantRefusal(filter("ts > date_trunc('day', at)"), toMs, asMs)
+		s.wantRefusal(filter("zip != 10115"), remedy{"in quotes", "10115", "'10115'", one}, remedy{"float(zip)", "zip", "float(zip)", one})
+		s.wantRefusal(filter("paid != 'true'"), remedy{"without quotes", "'true'", "true", one},
+			remedy{"string(paid)", "paid", "string(paid)", one})
+		s.wantRefusal(filter("said != true"), remedy{"string(said)", "said != true", "string(said) != 'true'", one})
+		s.wantRefusal(filter("bit != true"), remedy{"string(bit)", "bit != true", "string(bit) != '1'", one})
+		s.wantRefusal(totalOfIn+`{"n":"count_distinct(at)"}`,
+			remedy{"epoch_ms(at)", "(at)", "(epoch_ms(at))", one}, remedy{"string(at)", "(at)", "(string(at))", two})
+		for condition, want := range map[string]string{
+			"ms > now() - duration('365d')":                two,
+			"ms > epoch_ms('2026-01-01T00:00:00Z')":        two,
+			"ts > epoch_ms('2026-01-01T00:00:00Z') / 1000": two,
+			"ts < 1767225600000":                           two,
+			"ts > epoch_ms(at) - epoch_ms(at)":             two,
+			"paid == 'true' or paid == true":               one,
+		} {
+			if got := s.previewed(filter(condition)); got != want {
+				s.t.Errorf("%s has the rows %s, want %s", condition, got, want)
+			}
+		}
+	})
+}
+
+func TestEnvelopeThatIsNotNamed(t *testing.T) {
+	withRecords(t, "", []string{`{"op":"c","before":null,"after":{"id":7}}`}, func(s *sourceScene) {
+		const ids = `"source":{"topic":"in"},"filter":"id > 0","select":{"id":"id"}`
+		s.wantRefusal(ids, remedy{`add "envelope": "debezium"`, `"in"`, `"in","envelope":"debezium"`, `{"id":7}`})
+		s.wantRefusal(`"sql":"SELECT id FROM \"in\"","tables":{"in":{"columns":{"id":"int"}}}`,
+			remedy{`"envelope": "debezium"`, `"int"}`, `"int"},"key":["id"],"envelope":"debezium"`, `{"id":7}`})
+		s.produce("in", `{"other":1}`)
+		if got := s.previewed(ids); got != "" {
+			s.t.Errorf("over a topic that also has plain records, the rows are %s", got)
+		}
+	})
+}
+
+func TestFirstKeysThatAreNeverEqualStopAQuery(t *testing.T) {
+	withRecords(t, "", []string{`{"id":7}`}, func(s *sourceScene) {
+		const members = `"join":{"left":{"topic":"in","table":{"key":"id"}},"right":{"topic":"names","table":{"key":"id"}},` +
+			`"on":[["id","id"]]},"select":{"id":"left.id"}`
+		s.fill("names")
+		s.create(named("q", members))
+		s.wantRunning("q", 0)
+		s.produce("names", `{"id":"7"}`)
+		s.wantFailure("q", "never equal", "write string(id) on the left")
+		_, _, _, err := s.Changes.Replace(s.t.Context(), []byte(named("q", strings.Replace(members, `[["id"`, `[["string(id)"`, 1))))
+		s.check(err)
+		s.wantTable("q", `{"id":7}`)
+	})
+}
+
+func TestViewFiltersThatCannotBeMeant(t *testing.T) {
+	const schema = `message M { bytes b = 1; double f = 2; }`
+	withRecords(t, schema, []string{"\x00\x00\x00\x00\x01\x00\x0a\x01a"}, func(s *sourceScene) {
+		s.create(named("q", `"source":{"topic":"in"},"group_by":["b","f"],"window":{"tumbling":"1d"},"emit":"changes",`+
+			`"aggregate":{"n":"count()"}`))
+		settle()
+		for filter, want := range map[string]string{
+			`n == "1"`: "is never true", `n in ["1", "2"]`: "is never true", `f != "1"`: "is always true",
+			`window_start != "today"`: "window_start is a time", `window_start != "2024-03-05T14:07:00Z"`: "",
+			`n == 1`: "", `f != "NaN"`: "", `b != "Yg=="`: "",
+		} {
+			page, err := s.Views.ViewInOrder(s.t.Context(), "q", view.Order{Filter: filter, Limit: 10})
+			if want != "" {
+				s.wantError(err, want)
+			} else if err != nil || len(page.Rows) != 1 {
+				s.t.Errorf("%s has the rows %s, %v", filter, page.Rows, err)
+			}
+		}
+	})
+}
+
 func TestFirstRecordsInSecondsStopAQuery(t *testing.T) {
 	withRecords(t, "", nil, func(s *sourceScene) {
 		const members = `"source":{"topic":"in","event_time":"at"},"window":{"tumbling":"1h"},"aggregate":{"n":"count()"},` +
@@ -149,6 +236,10 @@ func TestMessagesThatWouldBeMixed(t *testing.T) {
 		s.wantRefusal(`"sql":"SELECT sum(cents) AS c FROM \"in\""`, remedy{both, `\"in\"`, `\"in\" WHERE ` + both, `{"c":9}`})
 		s.wantRefusal(`"filter":"state == 'paid'","source":{"topic":"in"},"select":{"c":"cents"}`,
 			remedy{`"PAID"`, "paid", "PAID", `{"c":7}`}, remedy{"string(state)", "state", "string(state)", ""})
+		for _, condition := range []string{"state = 'paid'", "state IN ('NEW', 'paid')", "NOT state <> 'paid'"} {
+			s.wantRefusal(`"sql":"SELECT cents AS c FROM (TABLE \"in\") t WHERE `+condition+`"`,
+				remedy{`"PAID"`, "paid", "PAID", `{"c":7}`}, remedy{"state || ''", "state", "state || ''", ""})
+		}
 	})
 }
 

@@ -70,7 +70,9 @@ func TestWarningsAboutValues(t *testing.T) {
 			} else if err != nil {
 				answer = []string{err.Error()}
 			}
-			for where, warnings := range map[string][]string{"answer": answer, "status": m.status("q").Warnings} {
+			settle()
+			status := m.status("q")
+			for where, warnings := range map[string][]string{"answer": answer, "status": append(status.Warnings, status.Error)} {
 				warned := hasWarning(warnings, never) || hasWarning(warnings, "not an aggregate")
 				if warned != (want != "") || warned && !hasWarning(warnings, want) {
 					t.Errorf("%s: the %s has %q, %v; want %q", members, where, warnings, err, want)

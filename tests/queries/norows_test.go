@@ -99,9 +99,10 @@ func noRowsCases() map[string]noRowsCase {
 		"having":       {spec: with(strings.Replace(windows, `"window"`, `"having":"n > 5","window"`, 1), `"until":"end"`), records: one(1), reason: "filtered", follow: replacing("> 5", "> 0")},
 		"dead letters": {spec: strings.Replace(windows, `"t"`, `"time"`, 1), records: one(1, 20000), reason: "dead_letters", says: "the first error is", follow: replacing(`"time"`, `"t"`)},
 		"newer record": {spec: windows, records: one(1), reason: "watermark", says: "GET /queries/q/open", follow: producing(at(10000)[0])},
-		"key types": {spec: strings.Replace(with(join, `"max_out_of_orderness":"0s"`), `["k","k"]`, `["k","t"]`, 1), records: one(),
-			before: func(m *managed) { querytest.Append(m.t, m.bus, 0, at(1, 100000)...) },
-			reason: "filtered", says: "left.k is string and right.t is number", follow: replacing(`["k","t"]`, `["k","k"]`)},
+		"key types": {spec: strings.Replace(with(join, `"max_out_of_orderness":"0s"`), `["k","k"]`, `["k","t"]`, 1),
+			records: [][]string{{`{"t":0}`}}, // without a key, so the query does not stop
+			before:  func(m *managed) { settle(); querytest.Append(m.t, m.bus, 0, at(1, 100000)...) },
+			reason:  "filtered", says: "left.k is string and right.t is number", follow: replacing(`["k","t"]`, `["k","k"]`)},
 		"file":           {spec: windows, records: one(1), reason: "watermark", follow: end},
 		"file, join":     {spec: join, records: one(1), reason: "watermark", says: "each source", follow: end},
 		"file, stages":   {spec: stages, records: one(1), reason: "watermark", follow: end},

@@ -30,7 +30,7 @@ func TestRecomputingAfterAnEnumHasChanged(t *testing.T) {
 			return named("q", wholeRows+`,"filter":"string(k) in [`+symbols+`]","aggregate":{"total":"sum(v)"}`+keepsGroups)
 		},
 		"SQL": func(symbols string) string {
-			return named("q", `"sql":"SELECT sum(v) AS total FROM \"in\" WHERE k IN (`+symbols+`)"`)
+			return named("q", `"sql":"SELECT sum(v) AS total FROM \"in\" WHERE k || '' IN (`+symbols+`)"`)
 		},
 	}
 	for format, c := range map[string]struct {

@@ -51,7 +51,7 @@ func warningCases() []warningCase {
 		{`{"items":[{"sku":1}]}`, `CREATE TABLE s (sku int); ` + whole, `jsonb_array_elements, after (ALTER .*? jsonb)`,
 			`SELECT item->>'sku' FROM s, jsonb_array_elements(items) item`, "1"},
 		{`{"op":"c","before":null,"after":{"id":1}}`, `CREATE TABLE s (id int); ` + whole, `lack: run (ALTER .*?\))`,
-			`TABLE m`, "1"},
+			`TABLE s`, "1"},
 		{change, fmt.Sprintf(changes, "zip_code int"), `column "Zip Code" instead, after (ALTER .*? integer)`,
 			`SELECT "Zip Code" FROM s`, "3"},
 		{change, fmt.Sprintf(timed, `, envelope = 'debezium', "table" = false`) + windows, `microseconds: (ALTER .*?\)) converts`,

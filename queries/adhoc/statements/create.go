@@ -328,10 +328,7 @@ func (e *execution) withFullNames(ctx context.Context, c *sql.CreateView, name s
 	path := sql.PathOf(e.Settings)
 	ownNames := c.Options.Members["with"] != nil || c.Options.Members["tables"] != nil // these mean what they do in a spec
 	if e.Settings.Style() == (sqltype.Style{}) && (ownNames || path.Schemas == nil && !mayNameDatabase(c.Text)) {
-		if path.Schemas != nil {
-			e.warn(`search_path does not apply to a materialized view with the option "tables" or "with"`)
-		}
-		return c.Text, nil
+		return c.Text, e.checkBareNames(ctx, c, path)
 	}
 	bind := func(catalog *sqltable.Catalog) (string, error) {
 		q, err := sql.Bind(c.Select, sql.Options{Catalog: catalog, Settings: e.Settings, Path: path})
@@ -351,6 +348,27 @@ func (e *execution) withFullNames(ctx context.Context, c *sql.CreateView, name s
 		}
 	}
 	return "", refusal
+}
+
+// checkBareNames refuses a view that is stored as it is written, if the path gives one of its names another meaning.
+func (e *execution) checkBareNames(ctx context.Context, c *sql.CreateView, path sql.Path) error {
+	if path.Schemas == nil {
+		return nil
+	}
+	stages, _ := c.Options.Members["with"].(map[string]any)
+	if text, isJSON := c.Options.Members["with"].(json.RawMessage); isJSON {
+		_ = json.Unmarshal(text, &stages) // the spec reports a value that is no object
+	}
+	tables := e.queries.SQL.Tables(ctx, false)
+	for _, o := range c.Select.BareTables() {
+		_, isStage := sqltable.Match(o.Table, slices.Collect(maps.Keys(stages)))
+		if meant, _ := path.Choose(o, tables.Has); !isStage && meant != o.Name && tables.Has(meant) {
+			return sqlstate.At(sqlstate.Errorf(sqlstate.FeatureNotSupported,
+				`search_path does not apply to a materialized view with the option "tables" or "with"`).
+				WithHint("Write %s.%s, or public.%[2]s.", scalar.QuoteName(meant.Schema), scalar.QuoteName(o.Table)), o.At)
+		}
+	}
+	return nil
 }
 
 // mayNameDatabase reports whether a statement has a name of three parts.

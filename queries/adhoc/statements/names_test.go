@@ -184,3 +184,19 @@ func (prefixed) CheckTouched(name string, t authz.Touched) error {
 	}
 	return nil
 }
+
+func TestSearchPathOfAViewWithOptions(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (v int, at timestamptz); INSERT INTO t VALUES (1); CREATE TABLE u (v int); INSERT INTO u VALUES (3);
+		CREATE TABLE shop.t (v int, at timestamptz); INSERT INTO shop.t VALUES (2); CREATE TABLE shop.s (v int)`, "CREATE TABLE")
+	const view = `DROP MATERIALIZED VIEW IF EXISTS m;
+		CREATE MATERIALIZED VIEW m WITH ("with" = '{"s":{"source":{"topic":"u"},"select":{"v":"int(v)"}}}') AS
+		SELECT v FROM s UNION ALL SELECT v FROM `
+	for from, want := range map[string]string{
+		"t ": "0A000 at t", "tumble( t , at, '1 day')": "0A000 at t", "shop.t": "2; 3", "public.t": "1; 3", "u": "3; 3",
+		"(WITH t AS (TABLE u) TABLE t) x": "3; 3",
+	} {
+		n.wantOf(n.inPath("shop, public", view+from+"; SELECT v FROM m ORDER BY v"), want)
+	}
+}

@@ -2,7 +2,6 @@ package statements
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"leat/codecs"
@@ -79,7 +78,8 @@ func (w *writer) beginReturning(ctx context.Context, clause *sql.Select, deletes
 		case source < 0:
 			return sqlstate.Errorf(sqlstate.UndefinedColumn, "column %q of relation %q does not exist", c.Name, w.table.Name)
 		case w.columns[source].RecordParts() != nil:
-			w.notify(fmt.Sprintf("RETURNING gives null for %q, because its record does not exist yet", c.Name))
+			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "RETURNING cannot have %q, because its record does not "+
+				"exist yet", c.Name).WithHint("List the other columns, and read this one with SELECT.")
 		}
 		r.sources = append(r.sources, source)
 	}

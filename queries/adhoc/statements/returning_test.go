@@ -47,7 +47,8 @@ func TestReturningOfOtherTables(t *testing.T) {
 	n.produce("in", nil, `{"Name":"a"}`)
 	n.want(`INSERT INTO "in" VALUES ('b') RETURNING name`, "b")
 	n.want(`CREATE TABLE s.o (o bigint GENERATED ALWAYS AS (record_offset()), k int PRIMARY KEY);
-		INSERT INTO s.o (k) VALUES (7) RETURNING *`, `NULL|7; RETURNING gives null for "o"…`)
+		INSERT INTO s.o (k) VALUES (7) RETURNING *`, "0A000 at INSERT")
+	n.want(`INSERT INTO s.o (k) VALUES (7) RETURNING k`, "7")
 	n.want(`DELETE FROM s.o RETURNING s.o.*`, "0|7")
 }
 

@@ -76,7 +76,7 @@ func TestRunSpecOverUnorderedRecords(t *testing.T) {
 		{"ttl", `"source":{$in},"group_by":["k"],"ttl":"1h",$sum`, "", "3; 4; 8"},
 		{"append time", `"source":{"topic":"in"},"window":{"session":"1d"},$sum`, "", "15"},
 		{"changes", `"source":{$in},$hours,$sum,"emit":"changes"`, "", "7; 8"},
-		{"live settings", `"source":{$in,"start":"latest","max_out_of_orderness":"1s","idle_timeout":"1s",` +
+		{"live settings", `"source":{$in,"max_out_of_orderness":"1s","idle_timeout":"1s",` +
 			`"idle_advance":true},$hours,$sum,"allowed_lateness":"1s","sink":{"topic":"copy"}`, "", "7; 8"},
 		{"max_delay", `"source":{$in,"max_delay":"1s"},$hours,$sum`,
 			`SELECT sum(v) FROM tumble(live, at, INTERVAL '1 hour') GROUP BY window_start`, "7; 8"},
@@ -115,7 +115,7 @@ func TestRunSpecOverUnorderedRecords(t *testing.T) {
 			if counts := summary.Counts; err != nil || got != c.want || counts.Late+counts.LateWindows+counts.DeadLettered > 0 {
 				t.Errorf("%s: %s\n got %s, %+v, %v\nwant %s", c.name, spec, got, counts, err, c.want)
 			}
-			if warns := strings.Contains(spec, `"start"`); warns != (len(summary.Warnings) > 0) {
+			if len(summary.Warnings) > 0 {
 				t.Errorf("%s: %s has the warnings %q", c.name, spec, summary.Warnings)
 			}
 		}
@@ -195,4 +195,25 @@ func TestRunSpecNeedsTheWholeTableOfASource(t *testing.T) {
 			t.Errorf("during a backfill: %q, %v", got, err)
 		}
 	})
+}
+
+func TestRunSpecBeginsAtItsStart(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	for i := range 3 {
+		n.bus.SetTime(1_767_603_600_000 + int64(i)*60_000)
+		n.produce("in", nil, fmt.Sprintf(`{"v":%d}`, i))
+	}
+	for start, want := range map[string]string{
+		`"earliest"`: "0; 1; 2", `{"offset":{"0":2}}`: "2", `{"timestamp":"2026-01-05T09:01:00Z"}`: "1; 2",
+		`{"timestamp":"2027-01-01T00:00:00Z"}`: "",
+	} {
+		if got, _, err := n.runSpec(`{"source":{"topic":"in","start":` + start + `}}`); got != want || err != nil {
+			t.Errorf("from %s, the rows are %s, %v; want %s", start, got, err, want)
+		}
+	}
+	_, _, err := n.runSpec(`{"source":{"topic":"in","start":"latest"}}`)
+	if err == nil || !strings.Contains(err.Error(), `remove "start"`) {
+		t.Errorf("a run from the latest record gives %v", err)
+	}
 }

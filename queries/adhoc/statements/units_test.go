@@ -99,9 +99,12 @@ func TestExpressionsOverSeconds(t *testing.T) {
 		"t, ts * 1000, '1 minute'":                    "60000; 120000",
 		"(SELECT DISTINCT ts FROM t), ts, '1 minute'": "60; 120",
 		"last, ts, '1 minute'":                        "120",
-		"t, ts, '2500 milliseconds'":                  "69; 129; the time of tumble() counts whole seconds, so the length…",
+		"t, ts, '3 seconds'":                          "69; 129",
 	} {
 		n.want("SELECT window_start FROM tumble("+from+") ORDER BY 1", want)
+	}
+	for _, prefix := range []string{"", "CREATE MATERIALIZED VIEW w AS "} {
+		n.wantNamed(Request{SQL: prefix + "SELECT window_start FROM tumble(t, ts, '2500 milliseconds')"}, "write '3 seconds'")
 	}
 	// A running total follows the watermark, so it waits for a later row.
 	n.want(`CREATE MATERIALIZED VIEW total AS SELECT sum(ts) OVER (ORDER BY ts) FROM t; TABLE total`, "70")

@@ -13,6 +13,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/internal/usertext"
+	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/monitor"
@@ -200,7 +201,7 @@ func (pv *Previewer) checkRecords(ctx context.Context, names plan.Names, compile
 	return slices.Concat(compiled.Notices, names.NoticeRecords(ctx, compiled)), nil
 }
 
-// CompileRun returns a plan that runs a spec once over all records, and warnings about likely mistakes. Unlike the spec
+// CompileRun returns a plan that runs a spec once from its start, and warnings about likely mistakes. Unlike the spec
 // of a continuous query, this spec may lack a name, and its state may be unbounded. The permissions in ctx apply (see
 // authz.WithAccess and authz.WithSchemasOf). The errors of CompileRun have a fault.Kind.
 func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, error) {
@@ -225,11 +226,33 @@ func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, s
 	if err != nil {
 		return nil, nil, err
 	}
-	if slices.ContainsFunc(compiled.Sources, func(s plan.Source) bool { return s.Start.Kind != spec.StartEarliest }) {
-		warnings = append(warnings,
-			`"start" is ignored, because a run reads all records; a "filter" can leave out older ones`)
+	all := compiled.OverAllRecords()
+	for i := range all.Sources {
+		if all.Sources[i].Start, err = pv.startOfRun(ctx, &compiled.Sources[i]); err != nil {
+			return nil, nil, err
+		}
 	}
-	return compiled.OverAllRecords(), warnings, nil
+	return all, warnings, nil
+}
+
+// startOfRun returns the start of a source in a form that a run can follow, which cannot look up times.
+func (pv *Previewer) startOfRun(ctx context.Context, s *plan.Source) (_ spec.Start, err error) {
+	if s.Start.Kind == spec.StartLatest {
+		return s.Start, fault.New(fault.Invalid, spec.CodeInvalid,
+			`a run reads the records that exist, and "start": "latest" skips them all: remove "start"`)
+	} else if s.Start.Kind != spec.StartTimestamp {
+		return s.Start, nil
+	}
+	start := spec.Start{Kind: spec.StartOffset, Offsets: map[int32]log.Offset{}}
+	err = pv.topics.Barrier(ctx, bus.MetaShard, s.Topic)
+	topic, _ := pv.topics.Topic(s.Topic)
+	for p := int32(0); p < topic.Partitions && err == nil; p++ {
+		start.Offsets[p], err = pv.topics.OffsetAtTime(s.Topic, p, s.Start.Timestamp)
+	}
+	if err != nil {
+		return start, fmt.Errorf("find the start in %s: %w", s.Topic, err)
+	}
+	return start, nil
 }
 
 // SampleOf runs a preview of draft and returns some of the result rows, from which the SQL planner infers column types.

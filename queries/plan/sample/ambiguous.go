@@ -3,6 +3,7 @@ package sample
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -142,16 +143,17 @@ func misreadTime(d expr.Ambiguity, column *codecs.Column, rows int, topic string
 	return ""
 }
 
-// misreadKind describes a field that is compared with values of a kind that it never has. It is a mistake if numbers
-// meet numbers in text. Other values may be bad records.
+// misreadKind describes a field that is compared with values of a kind that it never has. It is a mistake if the
+// values are the same things in another notation, such as numbers in text. Other values may be bad records.
 func misreadKind(d expr.Ambiguity, column *codecs.Column, rows int, topic string) (f finding) {
 	var seen codecs.KindSet
-	numbers := true // in text
+	var numbers, bools bool // some texts are
 	for row := range rows {
 		if v := column.Value(row); !v.IsNull() {
 			seen |= codecs.Kinds(v.Kind)
-			_, isNumber := codecs.ParseNumber(v.Str)
-			numbers = numbers && isNumber
+			_, err := strconv.ParseFloat(v.Str, 64) // it takes leading zeros
+			numbers = numbers || err == nil && strings.ContainsAny(v.Str, "0123456789")
+			bools = bools || strings.EqualFold(v.Str, "true") || strings.EqualFold(v.Str, "false")
 		}
 	}
 	kinds, field := expr.KindsOf(seen), expr.FieldText(d.Field)
@@ -169,6 +171,10 @@ func misreadKind(d expr.Ambiguity, column *codecs.Column, rows int, topic string
 		return finding{f.text + fmt.Sprintf("; write the number in quotes, or compare float(%s)", field), true}
 	case equal == expr.KindText && kinds&^expr.KindNumber == 0:
 		return finding{f.text + fmt.Sprintf("; write a number without quotes, or compare string(%s)", field), true}
+	case kinds == expr.KindBool:
+		return finding{f.text + fmt.Sprintf("; write true or false without quotes, or compare string(%s)", field), true}
+	case equal == expr.KindBool && (bools && kinds == expr.KindText || kinds&^expr.KindNumber == 0):
+		return finding{f.text + fmt.Sprintf("; compare string(%s) with a text in quotes", field), true}
 	}
 	return f
 }

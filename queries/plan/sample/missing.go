@@ -54,18 +54,38 @@ func (s *Source) noticeMissing(sample sampler) (warnings spec.Warnings, none str
 		none = fmt.Sprintf("the sampled records of topic %q have none of the fields that the query reads; "+
 			"they have %s", s.Topic, ShortList(members))
 	}
-	if none != "" {
-		if envelope := envelopeOf(members, sample); envelope != "" {
-			option := advice.Set("envelope", envelope)
-			remedy := "add " + s.Query.Spell(option) + " to " + s.Query.Source(s.Topic)
-			if s.Query.IsSQL {
-				remedy = s.Query.AddToSource(s.Topic, option)
-			}
-			return spec.Warnings{fmt.Sprintf("the records of topic %q have an envelope around their rows, and the query "+
-				"reads fields that they lack: %s", s.Topic, remedy)}, ""
+	return warnings, none
+}
+
+// unopenedEnvelope describes a source whose sampled records all have an envelope, and none of the fields that it reads.
+func (s *Source) unopenedEnvelope(sample sampler) string {
+	if len(s.Paths) == 0 || s.IsSelect || s.hasSchema() || s.Envelope {
+		return ""
+	}
+	columns := sample(append(slices.Clip(s.Paths), codecs.NewPath()))
+	for k := 0; columns != nil && k < len(s.Paths); k++ {
+		if !allMissing(&columns.Cols[k]) || expr.IsMeta(s.Paths[k]) || s.isGenerated(s.Paths[k]) {
+			return ""
 		}
 	}
-	return warnings, none
+	envelope := envelopeOf(membersOf(columns, len(s.Paths)), sample)
+	if envelope == "" {
+		return ""
+	}
+	marks := sample([]codecs.Path{codecs.MemberPath("op"), codecs.MemberPath("payload"), codecs.NewPath()})
+	for row := range marks.Rows {
+		if c := marks.Cols; c[2].Kinds[row] == codecs.Object && c[0].Kinds[row] == codecs.Missing &&
+			c[1].Kinds[row] == codecs.Missing {
+			return ""
+		}
+	}
+	option := advice.Set("envelope", envelope)
+	remedy := "add " + s.Query.Spell(option) + " to " + s.Query.Source(s.Topic)
+	if s.Query.IsSQL {
+		remedy = s.Query.AddToSource(s.Topic, option)
+	}
+	return fmt.Sprintf("the records of topic %q have an envelope around their rows, and the query reads fields that "+
+		"they lack: %s", s.Topic, remedy)
 }
 
 // columnAdvice says how a table of SQL can read the member that was meant by the column at a path, or else the list

@@ -40,6 +40,7 @@ type Source struct {
 	Needs       []Need
 	Members     []string // of the output rows, if these are whole records of a known type
 
+	IsSelect      bool // the query is a SELECT, which must not wait for a sample in the usual case
 	Converts      bool // its times are compared by their types
 	WaitsForTimes bool // the event times decide which rows the query emits
 	MergesTypes   bool // the query aggregates or joins Avro or Protobuf records, and ignores their types
@@ -79,10 +80,8 @@ func (s *Source) Mistakes(ctx context.Context, records func(topic string) [][]by
 			mistakes = append(mistakes, MisreadTimes(s.Query, s.Topic, s.Unit, unit))
 		}
 	}
-	if text := s.mixedTypes(sample); text != "" {
-		mistakes = append(mistakes, text)
-	}
-	return mistakes
+	mistakes = append(mistakes, s.mixedTypes(sample), s.unopenedEnvelope(sample))
+	return slices.DeleteFunc(mistakes, func(text string) bool { return text == "" })
 }
 
 // Warnings returns the warnings about a new query that follow from the last records of the source.

@@ -2,6 +2,7 @@ package view
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -17,7 +18,7 @@ import (
 type condition struct {
 	Filter   dataflow.Expr
 	Paths    []codecs.Path // the columns of the batches over which it is evaluated
-	Warnings []string      // about parts that are probably mistakes
+	Warnings []string      // about parts that may be meant differently
 	Bounds   []windowBound
 }
 
@@ -53,8 +54,10 @@ func compileCondition(q *plan.Query, p *plan.Plan, text string) (c condition, er
 	if e.Kinds().Excludes(expr.KindBool) {
 		return c, fmt.Errorf("a filter must be a condition, not %s", e.Kinds())
 	}
-	c.Warnings = e.AdaptToRows(types, row.Zone)
-	c.Filter, c.Paths = e.Filter(), row.Paths
+	if mistakes := e.AdaptToRows(types, row.Zone); mistakes != nil {
+		return c, errors.New(mistakes[0])
+	}
+	c.Filter, c.Paths, c.Warnings = e.Filter(), row.Paths, e.Warnings()
 	if q.Rows.Windowed && row.Envelope == nil { // values from envelopes are compared across kinds
 		c.Bounds = windowBounds(e, row.Paths)
 	}

@@ -19,28 +19,33 @@ const maxExpected = 50
 // inRecord resolves a path to a field in the records of a source. ok is false if the path names something else, such
 // as a column that a lookup or "lag" adds.
 func (b *binder) inRecord(rows *relation.Node, path codecs.Path) (f Field, ok bool) {
-	return b.recordField(rows.Resolve(path))
+	return b.stage.recordField(rows.Resolve(path))
 }
 
 // recordField is like inRecord for an ID.
-func (b *binder) recordField(id relation.ColumnID) (f Field, ok bool) {
+func (q *Query) recordField(id relation.ColumnID) (f Field, ok bool) {
 	record, within := id.Split()
-	source := slices.IndexFunc(b.stage.Inputs, func(in *Input) bool { return in.record == record })
+	source := slices.IndexFunc(q.Inputs, func(in *Input) bool { return in.record == record })
 	return Field{Source: source, Path: within}, source >= 0 && len(within.Steps()) > 0
 }
 
-// noteAmbiguities records the ambiguities of an expression.
+// noteAmbiguities records the ambiguities of an expression. If a stage passes on the records of a topic, as that before
+// a filter with now() does, they belong to the source of that stage.
 func (b *binder) noteAmbiguities(rows *relation.Node, found []expr.Ambiguity) {
 	for _, d := range found {
+		q := b.stage
 		f, ok := b.inRecord(rows, d.Field)
-		if !ok || len(b.stage.Inputs[f.Source].Ambiguities) == maxExpected {
-			continue
+		if ok && q.Join != nil {
+			d.Field = codecs.MemberPath(q.Sides()[f.Source]).Concat(f.Path)
 		}
-		if b.stage.Join != nil {
-			d.Field = codecs.MemberPath(b.stage.Sides()[f.Source]).Concat(f.Path)
+		for ok && q.Inputs[f.Source].stage != nil {
+			q = q.Inputs[f.Source].stage
+			f, ok = q.recordField(q.Rows.Resolve(f.Path))
 		}
-		in := b.stage.Inputs[f.Source]
-		in.Ambiguities = append(in.Ambiguities, Ambiguity{Ambiguity: d, InRecord: f.Path})
+		if ok && len(q.Inputs[f.Source].Ambiguities) < maxExpected {
+			in := q.Inputs[f.Source]
+			in.Ambiguities = append(in.Ambiguities, Ambiguity{Ambiguity: d, InRecord: f.Path})
+		}
 	}
 }
 
@@ -77,7 +82,7 @@ func (b *binder) noteSpellings(n *spec.Node, ordered bool, values ...relation.Ex
 	s := Spelling{At: n, Ordered: ordered}
 	for _, e := range values {
 		id, _ := e.Column()
-		f, ok := b.recordField(id)
+		f, ok := b.stage.recordField(id)
 		if ok && !expr.IsMeta(f.Path) && (e.Tree.MayBeTimeText() || e.Tree.Kinds()&expr.KindOther != 0) {
 			s.Fields = append(s.Fields, f)
 		}
@@ -116,7 +121,7 @@ func (b *binder) comparePair(source int, as string, pair [2]spec.Field, values [
 	}}
 	for side, key := range keys {
 		id, _ := values[side].Expr.Column()
-		if f, ok := b.recordField(id); ok && key == trees[side] && !expr.IsMeta(f.Path) {
+		if f, ok := b.stage.recordField(id); ok && key == trees[side] && !expr.IsMeta(f.Path) {
 			c.Fields[side] = &f
 		}
 		c.Kinds[side] = ComparableKinds(key.Kinds())

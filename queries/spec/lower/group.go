@@ -105,6 +105,12 @@ func (b *binder) aggregate(a *spec.Aggregate, s expr.Scope, retracts bool) expr.
 	if retracts && f != nil && !f.FollowsTables() {
 		b.Invalid(a.At, `%s cannot be used on a table, whose rows change: write %s`, bound.Fn, f.Instead)
 	}
+	if f != nil && f.Groups && bound.Arg != nil {
+		if _, isField := bound.Arg.IsField(); isField {
+			read, _ := b.rows.Read(bound.Arg.Field()) // the argument has read it without an error
+			b.noteSpellings(a.At, false, read)
+		}
+	}
 	if text := bound.Mistake(); text != "" {
 		b.mistake(spec.Mistake{At: a.At, Text: text, Stops: true})
 	}

@@ -18,6 +18,7 @@ type Input struct {
 
 	rows   *relation.Node // the relation.Source
 	record relation.ColumnID
+	stage  *Query // nil unless the source reads a single stage
 	// fields describes the records of a topic, for some checks of the steps. It is nil if the source reads stages, and is
 	// set to nil where the rows of a shared topic begin. Stored queries have been accepted without these checks there.
 	fields    *expr.Fields
@@ -68,6 +69,9 @@ func (b *binder) readStages(s *spec.Source, in *Input) *relation.Node {
 	for _, from := range s.From {
 		stage := b.lowering.stage(from)
 		entries = append(entries, stage.Rows)
+		if len(s.From) == 1 {
+			in.stage = stage
+		}
 		for _, before := range stage.Inputs {
 			if stage.Rows.Order == relation.Partitioned {
 				in.unnested = max(in.unnested, before.unnested)

@@ -88,6 +88,9 @@ func (b *binder) statement() bool {
 		b.Invalid(emit, `the rows of this statement change, so they are never final: remove "emit", or group by a window`)
 	}
 	q.Notices = append(q.Notices, bound.Warnings...)
+	for _, text := range bound.Mistakes {
+		b.mistake(spec.Mistake{At: q.SQL, Text: text})
+	}
 	for _, name := range bound.Tables.Unused() {
 		q.Notices = append(q.Notices, fmt.Sprintf(`%q in "tables" has no effect, because the statement does not name it`, name))
 	}

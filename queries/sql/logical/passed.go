@@ -39,6 +39,32 @@ func GroupedValues(root *Node, schema SchemaTypes, wanted func(*codecs.Type) boo
 	return texts
 }
 
+// ComparedSymbols calls visit for each text that is tested for equality with a value that is an enum in a schema.
+func ComparedSymbols(root *Node, schema SchemaTypes, visit func(value *scalar.Expr, enum *codecs.Enum, text string)) {
+	all := passedByNode(root, schema)
+	for _, n := range root.Nodes() {
+		in := passed{}
+		for _, input := range n.Inputs {
+			maps.Copy(in, all[input])
+		}
+		check := func(e *scalar.Expr) {
+			if !isCall(e, "=", "<>") && e.Op != scalar.OpIn && e.Op != scalar.OpNotDistinct {
+				return
+			}
+			for _, value := range e.Args[:2] {
+				for i, t := 0, in.of(value); t != nil && t.Enum != nil && i < len(e.Args); i++ {
+					if a := e.Args[i]; a.Op == scalar.OpConstant && a.Type.IsText() && !a.Value.IsNull() {
+						visit(value, t.Enum, a.Value.Str)
+					}
+				}
+			}
+		}
+		for _, e := range Exprs(n.Op) {
+			e.Walk(check)
+		}
+	}
+}
+
 func passedByNode(root *Node, schema SchemaTypes) map[*Node]passed {
 	all := map[*Node]passed{}
 	for _, n := range root.Nodes() {

@@ -37,6 +37,8 @@ type Linter struct {
 	Writers Writers       // if Writers is nil, the linter assumes that no query writes to a topic
 	Limited bool          // the query runs once, to the end of its input, with a limit on its state
 
+	// IsSelect is that of sample.Source.
+	IsSelect bool
 	// HasRead reports whether an earlier version of the query reads a topic. It may be nil.
 	HasRead func(query, topic string) bool
 	// Aggregates and Joins mean that a stage of the query does so.

@@ -27,7 +27,7 @@ func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 	}
 	s := l.Sources[from.Index].Sampled()
 	s.Query, s.Table = l.Query.Subject(), l.Sources[from.Index].SQLTable
-	s.Ambiguities, s.Copied = q.Inputs[i].Ambiguities, q.Inputs[i].Copied
+	s.Ambiguities, s.Copied, s.IsSelect = q.Inputs[i].Ambiguities, q.Inputs[i].Copied, l.IsSelect
 	s.Converts = from.Debezium || from.Described != nil || from.Writer != nil
 	s.WaitsForTimes = l.Sources[from.Index].Awaited || l.Query.Timed()
 	s.MergesTypes = (l.Aggregates || l.Joins) && l.Sources[from.Index].IgnoresRecordTypes()
@@ -195,19 +195,19 @@ func (l *Linter) ExpectsKinds() bool {
 // set.
 func (l *Linter) CheckValueKinds(ctx context.Context) (warnings spec.Warnings, settled bool) {
 	mistakes, settled := l.checkValueKinds(ctx, l.reader(ctx).Last)
-	return textsOf(mistakes), settled
+	return Texts(mistakes), settled
 }
 
 // UnequalKeys describes the keys of joins whose types are never equal in the newest records.
 // l.Topics and l.Records must be set.
-func (l *Linter) UnequalKeys(ctx context.Context) (warnings spec.Warnings) {
+func (l *Linter) UnequalKeys(ctx context.Context) (all []spec.Mistake) {
 	for _, q := range l.Query.All {
 		v := l.values(q)
 		v.Expected = lower.Expected{Keys: q.Expected.Keys}
 		mistakes, _ := v.Check(ctx, l.reader(ctx).Last)
-		warnings = append(warnings, textsOf(mistakes)...)
+		all = append(all, mistakes...)
 	}
-	return warnings
+	return all
 }
 
 // values returns what stage q expects of the values in its sources.
@@ -231,7 +231,8 @@ func (l *Linter) checkValueKinds(
 	return mistakes, settled
 }
 
-func textsOf(mistakes []spec.Mistake) (texts spec.Warnings) {
+// Texts returns the texts of some mistakes.
+func Texts(mistakes []spec.Mistake) (texts spec.Warnings) {
 	for _, m := range mistakes {
 		texts = append(texts, m.Text)
 	}
