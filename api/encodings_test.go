@@ -126,6 +126,7 @@ func TestFilesThatAreNoLines(t *testing.T) {
 	for body, code := range map[string]string{
 		"[\n{\"a\":1},\n{\"a\":2}\n]\n": "one_value", "{\n \"a\": 1\n}": "one_value",
 		"[\n{\"a\":NaN}\n]\n": "one_value", "[{\"a\":NaN},\n{}]": "one_value", "\x1f\x8b\x08\x00\n": "unsupported_encoding",
+		`[{"a":1},{"a":2}`: "unreadable_file", `[ { "a": NaN } ]`: "unreadable_file",
 	} {
 		status := 400
 		if code == "unsupported_encoding" {
@@ -133,12 +134,12 @@ func TestFilesThatAreNoLines(t *testing.T) {
 		}
 		s.wantError(status, code, "POST", path, body, form)
 		s.want(200, "", "POST", path, body, "Content-Type: application/octet-stream")
-		if code == "one_value" {
+		if status == 400 {
 			s.wantError(status, code, "POST", path, body, "Content-Type: application/json")
 			s.want(200, "", "POST", path+"&encoding=text", body, form)
 		}
 	}
-	for _, lines := range []string{"[1]\n", "[1]\n[2]\n", "{\"a\":\n{}", "[\n"} {
+	for _, lines := range []string{"[1]\n", "[1]\n[2]\n", "{\"a\":\n{}", "[\n", "[{main}] started", `[{"a":1}]`} {
 		s.want(200, "", "POST", path, lines, form)
 	}
 }

@@ -39,7 +39,8 @@ func TestForms(t *testing.T) {
 		field("", `{"topic":"t","group":"g","partition":1,"offset":0}`)+"--x--\r\n", kind)
 }
 
-// TestWholeForms: a body that is not a form with exactly one field is stored as it was sent.
+// TestWholeForms: a body that is not a form with exactly one field is stored as it was sent, but not split
+// into lines unasked.
 func TestWholeForms(t *testing.T) {
 	t.Parallel()
 	const kind = "Content-Type: multipart/form-data; boundary=x"
@@ -62,9 +63,12 @@ func TestWholeForms(t *testing.T) {
 		if got := s.do("GET", "/kv/n/k", nil).json(t)["value"]; got != base64.StdEncoding.EncodeToString([]byte(c.body)) {
 			t.Errorf("%s: the value is %v", name, got)
 		}
-		answer := s.do("POST", "/broker/topics/t/produce-ndjson?partition=0", strings.NewReader(c.body), c.kind).json(t)
-		if !strings.Contains(fmt.Sprint(answer["warnings"]), "exactly one field") {
-			t.Errorf("%s: the answer to a batch is %v", name, answer)
+		const lines = "/broker/topics/t/produce-ndjson?partition=0"
+		if strings.HasPrefix(c.body, "--") { // its boundaries would become records
+			s.wantError(400, "unreadable_file", "POST", lines, c.body, c.kind)
+		} else {
+			s.want(200, "", "POST", lines, c.body, c.kind)
 		}
+		s.want(200, "", "POST", lines+"&encoding=text", c.body, c.kind)
 	}
 }

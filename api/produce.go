@@ -133,10 +133,6 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 		}
 		return h.produceFile(req, p, &file)
 	}
-	if req.WholeForm() {
-		p.warnings = []string{"the body is not a form with exactly one field, so each of its lines became a record, " +
-			"boundaries included: to load files, send one in each request"}
-	}
 	if body, err = records.Prepare(req, body, encoding); err != nil {
 		return err
 	}

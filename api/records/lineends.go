@@ -3,6 +3,7 @@ package records
 import (
 	"bytes"
 	"encoding/json"
+	"regexp"
 	"unicode"
 	"unicode/utf8"
 
@@ -19,6 +20,10 @@ func Prepare(req *transport.Request, body []byte, encoding string) ([]byte, erro
 	}
 	body = Plain(body)
 	if encoding == "" {
+		if req.WholeForm() && bytes.HasPrefix(bytes.TrimSpace(body), []byte("--")) {
+			return nil, fault.New(fault.Invalid, "unreadable_file", "The body is not a form with exactly one field: send "+
+				"one file in each request, and the parameters in the URL, or add encoding=text to store its lines")
+		}
 		body = splitObjects(body)
 		if err := checkOneValue(req, body); err != nil {
 			return nil, err
@@ -27,13 +32,25 @@ func Prepare(req *transport.Request, body []byte, encoding string) ([]byte, erro
 	return body, Check(req, body)
 }
 
-// checkOneValue returns an error if a body that is not labelled as lines is JSON over several lines, valid or not.
+// arrayOfRows matches the beginning of an array of objects.
+var arrayOfRows = regexp.MustCompile(`^\[\s*\{\s*["']`)
+
+// checkOneValue returns an error if a body that is not labelled as lines is JSON over several lines, valid or not, or a
+// broken array of rows.
 func checkOneValue(req *transport.Request, body []byte) error {
 	first, rest, _ := bytes.Cut(bytes.TrimSpace(body), []byte{'\n'})
 	label := req.Header("Content-Type")
-	if len(rest) == 0 || first[0] != '[' && first[0] != '{' || json.Valid(first) ||
-		!bytes.HasPrefix(label, []byte("application/json")) && !bytes.HasPrefix(label, []byte(formType)) {
+	if len(first) == 0 || first[0] != '[' && (first[0] != '{' || len(rest) == 0) ||
+		!bytes.HasPrefix(label, []byte("application/json")) && !bytes.HasPrefix(label, []byte(formType)) ||
+		json.Valid(first) {
 		return nil
+	}
+	if len(rest) == 0 {
+		if !arrayOfRows.Match(first) || severalValues(first) {
+			return nil
+		}
+		return fault.New(fault.Invalid, "unreadable_file", "The body is a broken JSON array: correct it and add the "+
+			"parameter file=rows.json, or add encoding=text to store it as one record")
 	}
 	first = bytes.TrimSpace(first)
 	isOpen := len(first) == 1 || bytes.HasPrefix(first, []byte("[{")) && !bytes.HasSuffix(first, []byte("]"))
