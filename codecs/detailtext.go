@@ -2,10 +2,12 @@ package codecs
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"iter"
 	"math"
 	"slices"
+	"strings"
 
 	"leat/codecs/internal/jsontext"
 )
@@ -87,6 +89,29 @@ func appendResolved(dst []byte, v Value, fractions bool) []byte {
 		dst, first = append(dst, part...), d
 	}
 	return dst
+}
+
+// WithFloatNames returns v with the strings of FloatName in place of NaN and the infinities. In an object or an array,
+// these are null with a Detail, which decoders attach even without FormatSpec.Details. All details stay.
+func (v Value) WithFloatNames() Value {
+	switch {
+	case !v.IsFinite():
+		return StringValue(FloatName(v.Float())).WithDetail(cmp.Or(v.Detail(), v.WithFloatDetail().Detail()))
+	case v.Kind == Null && v.Detail().FloatName() != "":
+		return StringValue(v.Detail().FloatName()).WithDetail(v.Detail())
+	case v.Kind != Object && v.Kind != Array || !strings.Contains(v.Str, "\n") || !strings.Contains(v.Str, "null"):
+		return v
+	}
+	var text []byte
+	name := ""
+	for part, d := range detailedParts(jsontext.CompactDetailed(nil, viewBytes(v.Str))) {
+		if rest, isNull := bytes.CutPrefix(part, []byte("null")); isNull && name != "" {
+			text, part = AppendJSONString(text, name), rest
+		}
+		text, name = jsontext.AppendDetail(append(text, part...), uint64(d)), d.FloatName()
+	}
+	v.Str = viewString(text)
+	return v
 }
 
 // FloatName returns the string that stands for NaN or an infinity in JSON, and "" for a finite number.

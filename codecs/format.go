@@ -42,6 +42,9 @@ type FormatSpec struct {
 	SchemasOf []string
 	// WiderNumbers says that the reader accepts a number with a wider type than the schema has, so that is no misfit.
 	WiderNumbers bool
+	// EncodeJSON gives a JSON object in a topic with a schema the values that it would have as a record of that schema,
+	// and refuses one that does not fit. Otherwise it is decoded as it is.
+	EncodeJSON bool
 	// AllVersions makes Format.TypeAt describe what the records of all versions of the subject are decoded to.
 	AllVersions bool
 	// KeepTypes gives the schema that is generated for a sink the logical types and the enums of the rows.

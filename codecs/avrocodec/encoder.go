@@ -197,7 +197,7 @@ func (e *Encoder) integer(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.M
 	if whole, has := v.Detail.Integer(v.Value.AsFloat()); has && v.Value.IsNumber() {
 		v.Value = codecs.IntValue(whole)
 	}
-	if e.plain && !e.native && n.logical.unitNanos() < 1_000_000 {
+	if !e.native && n.logical.unitNanos() < 1_000_000 {
 		v = v.AsTime(n.logical.isInstant())
 	}
 	i, ok := datum.Integer(v.Value)

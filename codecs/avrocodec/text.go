@@ -51,6 +51,8 @@ func (m *machine) text(p *plan, b []byte, i, depth int) int {
 		m.arena = appendExactFloat(m.arena, v.Float(), p.wire == wireFloat)
 	case m.details:
 		m.arena = codecs.AppendDetailed(m.arena[:from], v)
+	case !v.IsFinite(): // see codecs.Value.WithFloatNames
+		m.arena = codecs.AppendDetailed(m.arena[:from], v.WithFloatDetail())
 	default:
 		m.arena = codecs.AppendJSON(m.arena[:from], v)
 	}

@@ -203,5 +203,5 @@ func rowText(row codecs.Value, reason string) ([]byte, string) {
 	if reason != "" {
 		return nil, reason
 	}
-	return codecs.AppendNamingFloats(nil, row), ""
+	return codecs.AppendLossless(nil, row), ""
 }

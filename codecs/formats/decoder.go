@@ -86,7 +86,7 @@ func (f *format) newDecoder(paths []codecs.Path) *decoder {
 	default:
 		d.bare = d.newWriter(f.unframed(d.paths), f.text)
 		if f.readsJSON {
-			d.plain = d.newJSONWriter()
+			d.plain = d.newPlainWriter()
 		}
 	}
 	// An empty record is valid Protobuf, but where messages have frames it is a tombstone.
@@ -98,12 +98,6 @@ func (f *format) newDecoder(paths []codecs.Path) *decoder {
 
 func (d *decoder) newJSONWriter() *writer {
 	return &writer{decoder: d.withTypes(d.format.ignoringMarks(jsoncodec.New(d.paths)), false, "")}
-}
-
-// isPlain reports whether a record is for d.plain. It must begin with the brace, because white space is also the length
-// of a text in Avro, and a tag in Protobuf.
-func (d *decoder) isPlain(v []byte) bool {
-	return len(v) > 0 && v[0] == '{' && d.plain != nil && jsoncodec.Valid(v) == nil
 }
 
 // newFieldWriter returns a writer that decodes d.paths from all records of s.

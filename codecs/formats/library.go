@@ -53,9 +53,15 @@ func (c *Cache) Library(registry Registry) *Library {
 // NewReadOnly returns a library whose methods Sink and Within must not be called.
 func NewReadOnly(schemas Schemas) *Library { return &Library{registry: schemas, cache: new(Cache)} }
 
+type localKey struct{}
+
+// Local returns a context in which a Library uses the schemas that this node knows, and so never waits. These include
+// the pinned schemas of the queries that the node knows.
+func Local(ctx context.Context) context.Context { return context.WithValue(ctx, localKey{}, true) }
+
 // catchUp waits until this node knows all schemas that were registered before the call.
 func (l *Library) catchUp(ctx context.Context) error {
-	if l.registry == nil {
+	if l.registry == nil || ctx.Value(localKey{}) != nil {
 		return nil
 	}
 	last, err := l.registry.LastID(ctx)

@@ -81,13 +81,7 @@ func (d *branchDecoder) Decode(values [][]byte, into *codecs.Columns) []codecs.R
 			d.bad = append(d.bad, codecs.RowError{Row: row, Reason: codecs.OtherMessage})
 		}
 	}
-	for _, e := range w.decoder.Decode(w.values, &w.columns) {
-		d.bad = append(d.bad, codecs.RowError{Row: w.rows[e.Row], Reason: e.Reason})
-	}
-	into.Reset(len(values), len(w.columns.Cols))
-	w.scatter(into)
-	slices.SortFunc(d.bad, func(a, b codecs.RowError) int { return a.Row - b.Row })
-	return d.bad
+	return w.decodeRows(len(values), into, &d.bad)
 }
 
 // newWriter returns the writer for records of s. It applies codecs.FormatSpec.Message and codecs.RecordType.

@@ -39,8 +39,8 @@ func (l *Library) RowReader(ctx context.Context, topic string, bare *Codec) (*Ro
 	return r, nil
 }
 
-// NameFloats makes Row and Key write NaN and the infinities as the strings that encoders accept, instead of null. It
-// must be called before Prepare.
+// NameFloats makes Row and Key write NaN and the infinities as the strings that encoders accept, instead of null, and
+// Row the microseconds of a time as a fraction. It must be called before Prepare.
 func (r *RowReader) NameFloats() {
 	r.floats = true
 	r.keys.format.details = true

@@ -51,6 +51,7 @@ func (l *Library) source(ctx context.Context, spec codecs.FormatSpec, translated
 	f.unpacksAny = spec.UnpackAny
 	f.widerNumbers = spec.WiderNumbers
 	f.readsJSON = spec.Name == "" && spec.Written == "" && !spec.Keys
+	f.encodesJSON = spec.EncodeJSON && !spec.Exact
 	if f.filters && spec.Pin != "" && !l.pinHasType(spec) {
 		spec.Pin = "" // an edit has changed the message
 	}
@@ -144,6 +145,7 @@ type format struct {
 	widerNumbers    bool
 	translated      bool // see Library.TranslatedSource
 	readsJSON       bool // an unframed record that is a valid JSON object is read as JSON, whatever the schema is
+	encodesJSON     bool // see codecs.FormatSpec.EncodeJSON
 
 	singles        *codecs.Singles // of reader; nil unless the format is that of a source
 	hasWiderFloats atomic.Bool

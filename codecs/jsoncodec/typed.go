@@ -2,6 +2,7 @@ package jsoncodec
 
 import (
 	"encoding/base64"
+	"strconv"
 	"unsafe"
 
 	"leat/codecs"
@@ -13,6 +14,7 @@ type Typed struct {
 	plain   codecs.Decoder
 	columns []typedColumn
 	bytes   []byte // of the cells of the last batch
+	named   bool   // see ReadFloatNames
 }
 
 // typedColumn is a column whose cells may need a conversion.
@@ -37,10 +39,16 @@ func NewTyped(paths []codecs.Path, row *codecs.Type) *Typed {
 			floats: kinds.Has(codecs.Float) && kinds&(codecs.AnyInt|codecs.Kinds(codecs.Decimal)) == 0,
 			bytes:  kinds.Has(codecs.Bytes) && !kinds.Has(codecs.String), plain: kinds.Values() == codecs.Kinds(codecs.Decimal),
 		}
-		if c.decimals || c.floats || c.bytes {
+		if c.decimals || c.floats || c.bytes || kinds.Has(codecs.Float) && !kinds.Has(codecs.String) {
 			d.columns = append(d.columns, c)
 		}
 	}
+	return d
+}
+
+// ReadFloatNames makes the strings of codecs.FloatName floats, where the type has floats and no strings. It returns d.
+func (d *Typed) ReadFloatNames() *Typed {
+	d.named = true
 	return d
 }
 
@@ -62,6 +70,10 @@ func (d *Typed) restore(c *typedColumn, v codecs.Value) codecs.Value {
 	switch {
 	case c.floats && v.IsNumber() && v.Kind != codecs.Float:
 		return codecs.FloatValue(v.AsFloat())
+	case v.Kind == codecs.String && d.named && c.Cells().Has(codecs.Float) && !c.Cells().Has(codecs.String):
+		if f, err := strconv.ParseFloat(v.Str, 64); err == nil && codecs.FloatName(f) == v.Str {
+			return codecs.FloatValue(f).WithFloatDetail()
+		}
 	case c.bytes && v.Kind == codecs.String:
 		from := len(d.bytes)
 		all, err := base64.StdEncoding.AppendDecode(d.bytes, unsafe.Slice(unsafe.StringData(v.Str), len(v.Str)))

@@ -1,6 +1,7 @@
 package packed
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"math"
@@ -70,7 +71,7 @@ func (b *Builder) asJSON(v codecs.Value) codecs.Value {
 		b.text = base64.StdEncoding.AppendEncode(b.text[:0], viewBytes(v.Str))
 		read = codecs.StringValue(viewString(b.text))
 	case !v.IsFinite():
-		read = codecs.NullValue()
+		return codecs.NullValue().WithDetail(cmp.Or(v.Detail(), v.WithFloatDetail().Detail()))
 	case v.Kind == codecs.Float && v.Float() == math.Trunc(v.Float()):
 		b.text = codecs.AppendJSON(b.text[:0], v)
 		read, _ = codecs.ParseNumber(viewString(b.text))

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/compress"
@@ -19,7 +18,8 @@ const Magic = "PAR1"
 const maxRowBytes = 64 << 20
 
 // Reader reads the rows of a Parquet file as JSON objects. Times are text in ISO 8601, decimals have all their digits,
-// and bytes are in base64. It keeps one page of each column in memory. Not safe for concurrent use.
+// bytes are in base64, and NaN and the infinities are the strings of codecs.FloatName. It keeps one page of each column
+// in memory. Not safe for concurrent use.
 //
 // It is an interface because the compiler instantiates the library's generic types again in each package that can reach
 // them through a field or a method.
@@ -30,8 +30,6 @@ type Reader interface {
 	Number() int
 	// Type returns the type of the rows.
 	Type() *codecs.Type
-	// NameFloats makes Next write NaN and the infinities as the strings of codecs.FloatName, instead of null.
-	NameFloats()
 	// Notes returns a sentence for each way in which the rows so far differ from the file.
 	Notes() []string
 	// Without returns the columns whose values are stored elsewhere. It is nil if the file does not say.
@@ -48,13 +46,10 @@ type reader struct {
 	left    int64              // rows of the current group
 	cursors []cursor           // by leaf
 	row     []byte
-	number  int   // of the last row, from 1
-	err     error // that has ended the reading
-	// nonFinite is the name of a column with NaN or an infinity, "" if there has been none.
-	nonFinite   string
-	namesFloats bool
-	notes       []string // on the schema
-	without     []Column
+	number  int      // of the last row, from 1
+	err     error    // that has ended the reading
+	notes   []string // on the schema
+	without []Column
 }
 
 // cursor reads the values of a leaf in a row group.
@@ -132,17 +127,8 @@ func (r *reader) Type() *codecs.Type { return r.root.contentType() }
 // Number implements Reader.
 func (r *reader) Number() int { return r.number }
 
-// NameFloats implements Reader.
-func (r *reader) NameFloats() { r.namesFloats = true }
-
 // Notes implements Reader.
-func (r *reader) Notes() []string {
-	if r.nonFinite == "" {
-		return r.notes
-	}
-	return append(slices.Clip(r.notes),
-		fmt.Sprintf("column %q has NaN or an infinity, which JSON lacks: they are read as null", r.nonFinite))
-}
+func (r *reader) Notes() []string { return r.notes }
 
 // Next implements Reader.
 func (r *reader) Next() ([]byte, error) {

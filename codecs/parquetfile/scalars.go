@@ -172,10 +172,8 @@ func (r *reader) scalar(f *field, v parquet.Value) {
 		r.row = strconv.AppendUint(r.row, n, 10)
 	case Double:
 		value := codecs.FloatValue(floatOf(v))
-		if !value.IsFinite() && r.namesFloats {
+		if !value.IsFinite() {
 			value = codecs.StringValue(codecs.FloatName(value.Float()))
-		} else if !value.IsFinite() {
-			r.nonFinite = f.name
 		}
 		r.row = codecs.AppendJSON(r.row, value)
 	case Decimal:

@@ -39,9 +39,12 @@ func (m *machine) absent(f *field) codecs.Value {
 
 // appendScalar appends a cell to the arena as JSON text.
 func (m *machine) appendScalar(v codecs.Value) {
-	if m.details {
+	switch {
+	case m.details:
 		m.arena = codecs.AppendDetailed(m.arena, v)
-	} else {
+	case !v.IsFinite(): // see codecs.Value.WithFloatNames
+		m.arena = codecs.AppendDetailed(m.arena, v.WithFloatDetail())
+	default:
 		m.arena = codecs.AppendJSON(m.arena, v)
 	}
 }

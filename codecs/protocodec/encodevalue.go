@@ -183,9 +183,7 @@ const (
 // 3339 or a duration like "1.5s".
 func (w *writer) appendTime(dst []byte, t *message, v datum.Datum) ([]byte, *codecs.MemberError) {
 	var seconds, nanos int64
-	if w.plain {
-		v = v.AsTime(t.special == timestamp)
-	}
+	v = v.AsTime(t.special == timestamp)
 	switch {
 	case v.Value.Kind != codecs.String:
 		ms, err := (&field{kind: protoreflect.Int32Kind}).integer(v)

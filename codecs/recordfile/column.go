@@ -183,14 +183,14 @@ func (c *column) append(dst []byte, cell string, f form) []byte {
 }
 
 // appendMissing appends one of missingWords that stands beside numbers or truth values. An infinity is a value, and so
-// is NaN if a schema has a place for it.
+// is NaN among numbers, unless a schema has no place for it.
 func (c *column) appendMissing(dst []byte, word string) []byte {
 	f, err := strconv.ParseFloat(word, 64)
 	if strings.EqualFold(word, "-nan") {
 		f, err = math.NaN(), nil
 	}
 	switch {
-	case err == nil && (c.floats || !math.IsNaN(f)):
+	case err == nil && (c.floats || !math.IsNaN(f) || !c.typed && c.reading.kind == asNumbers):
 		return codecs.AppendJSONString(dst, codecs.FloatName(f))
 	case c.required:
 		return appendTextCell(dst, word)

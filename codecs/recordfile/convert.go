@@ -8,7 +8,6 @@ import (
 // For returns the options for a file whose rows are to be stored, and encoded with c unless that is nil. The columns of
 // a table are then text where the schema has strings.
 func (o Options) For(c *formats.Codec) Options {
-	o.namesFloats = true
 	if c == nil {
 		return o
 	}

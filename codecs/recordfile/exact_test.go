@@ -108,7 +108,7 @@ func TestWordsDoNotBecomeZero(t *testing.T) {
 		}
 	}
 	rows, err := read(t, "v\n1.5\ninf\nNaN\n", Options{Name: "x.csv"})
-	if !slices.Equal(rows, []string{`{"v":1.5}`, `{"v":"Infinity"}`, `{"v":null}`}) {
+	if !slices.Equal(rows, []string{`{"v":1.5}`, `{"v":"Infinity"}`, `{"v":"NaN"}`}) {
 		t.Errorf("without a schema: %q, %v", rows, err)
 	}
 }
@@ -139,6 +139,10 @@ func TestAvroFileForAnotherSchema(t *testing.T) {
 	got, err := c.Convert(record)
 	if want, _ := to.AppendRecord(nil, []byte(row)); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("% x, %v; want % x", got, err, want)
+	}
+	decoded, _ := from.Row(record)
+	if again, err := from.Strict().AppendRecord(nil, decoded); !bytes.Equal(again, record) {
+		t.Errorf("%s is another record: %v", decoded, err)
 	}
 	c, _ = NewConverter(r, formats.JSONCodec())
 	if got, err = c.Convert(record); string(got) != `{"d":"NaN","at":1767603600000.9}` {

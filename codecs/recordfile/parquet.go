@@ -55,9 +55,6 @@ func openParquet(in, content io.Reader, o *Options) (_ *Reader, err error) {
 	if p.file, err = parquetfile.NewReader(at, size); err != nil {
 		return nil, errors.Join(err, p.close())
 	}
-	if o.namesFloats {
-		p.file.NameFloats()
-	}
 	return &Reader{records: p}, nil
 }
 

@@ -69,7 +69,7 @@ type Options struct {
 	// Fits reports whether rows may get a member from a folder. nil means that they may get any.
 	Fits func(member string) bool
 	// MarkDeletions adds "__deleted": "true" to the deletions among the changes of a sink or an export, so that they
-	// delete rows of a table. Table says that the records are known to be read as a table.
+	// delete rows of a table, except in Avro. Table says that the records are read as a table.
 	MarkDeletions, Table bool
 	// Ambiguous is called with the error about a column that has numbers like 1.204. If it returns nil, they are read in
 	// one of the possible ways. It may be nil.
@@ -77,9 +77,8 @@ type Options struct {
 	// Types makes OpenAll read the types of all files first, for Reader.RowType.
 	Types bool
 
-	schema      *codecs.Type // with which the rows are encoded; it may be nil
-	namesFloats bool         // see parquetfile.Reader.NameFloats
-	ofSink      bool         // the file is a table that a sink has written
+	schema *codecs.Type // with which the rows are encoded; it may be nil
+	ofSink bool         // the file is a table that a sink has written
 }
 
 func (o *Options) isText(column string) bool {

@@ -22,6 +22,9 @@ func (e *Expr) isFine() bool {
 	return t.IsFineTime() && t.Kinds.Values() == codecs.Kinds(codecs.Int)
 }
 
+// HasMicroseconds reports whether Key gives the values of e a fraction. e may be nil.
+func (e *Expr) HasMicroseconds() bool { return e != nil && e.isFine() }
+
 // withFraction returns e, which isFine, with all its digits. It keeps the type, from which sinks derive their schemas.
 func (e *Expr) withFraction() *Expr { return e.converted(codecs.Value.WithFraction, e.kinds) }
 

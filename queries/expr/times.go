@@ -364,9 +364,9 @@ func (e *Expr) Key() *Expr {
 	return e
 }
 
-// TableKey is like Key for the key of a table. The changes of a row are matched by its value as it is written, so the
-// digits that only a codecs.Detail has do not count. The case of a citext does: a change of it is a deletion and an
-// insertion, which may come in either order.
+// TableKey is like Key for the key of a table. It leaves a time that HasMicroseconds to the caller, because later steps
+// match the changes of a row by its columns, and so need the fraction too. The case of a citext counts: a change of it
+// is a deletion and an insertion, which may come in either order.
 func (e *Expr) TableKey() *Expr {
 	if e != nil && (e.isFine() || e.IsCaseless()) {
 		return e

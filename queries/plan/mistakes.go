@@ -96,5 +96,6 @@ func (p *Plan) NeedsMeanings() bool {
 	}
 	namesZone := p.query.Statement != nil && p.query.Statement.NamesZone
 	return slices.ContainsFunc(p.Sources, readsCitext) || namesZone || inheritsZone(p.query) ||
+		p.HasNode(hasFineTableKey) ||
 		slices.ContainsFunc(p.query.All, func(q *Query) bool { return q.NeedsMeanings || q.QuotesPercent })
 }

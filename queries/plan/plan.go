@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/queries/output"
 	"leat/queries/plan/explain"
 	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/plan/statecompat"
@@ -128,7 +129,15 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 
 // keepsDetails reports whether the output rows may have values with a codecs.Detail.
 func (p *Plan) keepsDetails() bool {
-	return slices.ContainsFunc(p.Sources, func(s Source) bool { return s.Details })
+	isFine := func(path codecs.Path) bool {
+		t, err := p.Row.At(path)
+		return err == nil && t.IsFineTime()
+	}
+	hasFineKey := func(s sink.Sink) bool {
+		return s.Log == output.Results && s.KeysNeedDetails() && slices.ContainsFunc(s.Paths, isFine)
+	}
+	return slices.ContainsFunc(p.Sources, func(s Source) bool { return s.Details }) ||
+		!p.StaticTypes && slices.ContainsFunc(p.Sinks, hasFineKey)
 }
 
 // SourcePins returns the part of Pins that is for the sources.

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"context"
 	"iter"
 	"slices"
 	"strings"
@@ -10,7 +11,6 @@ import (
 	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/spec/sqltable"
-	"leat/queries/sql"
 	"leat/queries/sql/sqltype"
 )
 
@@ -28,7 +28,7 @@ var revisions = [...][]fix{
 	{
 		{affects: masksUnnestedArrays},
 		{affects: inheritsZone, conflict: `its windows were days in UTC, which it keeps if it names that time zone`},
-		{affects: hasKeysWithMicroseconds, conflict: "it has cut the times in its keys to milliseconds"},
+		{affects: declaresKeyWithMicroseconds, conflict: CutTimes}, // see also Names.HasKeysWithMicroseconds
 		{affects: emitsChangesByDefault},
 		{affects: storesOrderOfTimeTexts},
 		{affects: comparesCollatedTexts},
@@ -80,21 +80,57 @@ func masksUnnestedArrays(q *Query) bool {
 	return slices.ContainsFunc(q.AllStages(), edits) && slices.ContainsFunc(q.AllStages(), unnests)
 }
 
-// hasKeysWithMicroseconds reports whether a statement identifies or groups rows by a time of a schema, which it has cut
-// to milliseconds.
-func hasKeysWithMicroseconds(q *Query) bool {
-	if q.Statement == nil {
-		return false
+// CutTimes is the conflict of state whose keys lack microseconds.
+const CutTimes = "it has cut the times in its keys to milliseconds"
+
+// declaresKeyWithMicroseconds reports whether a statement identifies the rows of a table by a time of a schema.
+func declaresKeyWithMicroseconds(q *Query) bool {
+	return q.Statement != nil && slices.ContainsFunc(q.Statement.Tables.Found(), hasMicrosecondsInKey)
+}
+
+// HasKeysWithMicroseconds is the fix of revision 2 that depends on schemas: it reports whether q groups, joins or
+// identifies rows by a time with microseconds. known is false if the schemas cannot be read.
+func (n Names) HasKeysWithMicroseconds(ctx context.Context, q *Query) (has, known bool) {
+	b := n.bindSources(ctx, q)
+	if len(b.Problems()) > 0 {
+		return false, false
 	}
-	tables := q.Statement.Tables
-	fineType := func(t *sql.Table, c *sql.Column) *codecs.Type {
-		if !hasMicroseconds(tables.Definition(t), c.Type) {
-			return nil
-		}
-		return c.Type.Codec()
+	if s := b.Query.Statement; s != nil {
+		isFine := func(t *codecs.Type) bool { return t.IsFineTime() && t.WellKnown != codecs.ProtoDuration }
+		return s.GroupedValues(b.SchemaType, isFine) != nil || s.JoinsBy(b.SchemaType, isFine), true
 	}
-	return slices.ContainsFunc(tables.Found(), HasMicrosecondsInKey) ||
-		q.Statement.GroupedValues(fineType, func(*codecs.Type) bool { return true }) != nil
+	return slices.ContainsFunc(b.Query.Tree(), hasFineKeys), true
+}
+
+// hasFineKeys reports whether a node of a spec, or one below it in its stage, has a key with microseconds.
+func hasFineKeys(n *relation.Node) bool {
+	isFine := func(e relation.Expr) bool { return e.Tree.HasMicroseconds() }
+	var keys []relation.Output
+	has := hasFineTableKey(n)
+	switch op := n.Op.(type) {
+	case relation.Aggregate:
+		keys = op.Keys
+	case relation.Distinct:
+		keys = op.By
+	case relation.Lag:
+		keys = op.By
+	case relation.Pattern:
+		keys = op.By
+	case relation.Over:
+		has = slices.ContainsFunc(op.Partition, isFine)
+	case relation.Join:
+		areFine := func(on [2]relation.Output) bool { return isFine(on[0].Expr) && isFine(on[1].Expr) }
+		has = slices.ContainsFunc(op.On, areFine)
+	}
+	inStage := func(in *relation.Node) bool { return !isOp[relation.Stage](in) && hasFineKeys(in) }
+	return has || slices.ContainsFunc(keys, func(o relation.Output) bool { return isFine(o.Expr) }) ||
+		slices.ContainsFunc(n.Inputs, inStage)
+}
+
+// hasFineTableKey reports whether n makes a table whose key has a fraction.
+func hasFineTableKey(n *relation.Node) bool {
+	return (isOp[relation.Scan](n) || isOp[relation.Latest](n)) &&
+		slices.ContainsFunc(n.Key, func(c relation.Column) bool { return hasFraction(n, c) })
 }
 
 // hasMicroseconds reports whether a column of a table, which may be nil, can have the microseconds of a schema.
@@ -102,8 +138,12 @@ func hasMicroseconds(d *sqltable.Definition, t sqltype.Type) bool {
 	return d != nil && d.HasSchema && d.Options["envelope"] == nil && t.IsTime() && !t.Is(sqltype.Date)
 }
 
-// HasMicrosecondsInKey reports whether the key of a table has such a column, which revision 1 cuts to milliseconds.
-func HasMicrosecondsInKey(d *sqltable.Definition) bool {
+// HasMicrosecondsInKey reports whether the source is a table whose key revision 1 cuts to milliseconds.
+func (s *Source) HasMicrosecondsInKey() bool {
+	return s.hasFineKey || s.SQLTable != nil && hasMicrosecondsInKey(s.SQLTable)
+}
+
+func hasMicrosecondsInKey(d *sqltable.Definition) bool {
 	return slices.ContainsFunc(d.Columns, func(c sqltable.Column) bool {
 		return hasMicroseconds(d, c.Type) && slices.Contains(d.Key, c.Name)
 	})

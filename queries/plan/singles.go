@@ -35,8 +35,8 @@ func (o *resultStep) shortenFloats(p *Plan, path codecs.Path, e dataflow.Expr) d
 	return e
 }
 
-// shortenMembers applies shortenFloats to the fields of the results. The keys of groups keep their digits, by which
-// views and sinks find their rows.
+// shortenMembers applies shortenFloats and nameFloats to the fields of the results. The keys of groups keep their
+// digits, by which views and sinks find their rows.
 func (o *resultStep) shortenMembers(p *Plan, members []operators.Member) []operators.Member {
 	var isKey []bool
 	if o.rows.Grouped {
@@ -46,6 +46,7 @@ func (o *resultStep) shortenMembers(p *Plan, members []operators.Member) []opera
 		if at := slices.Index(o.rows.Members, m.Name); at < 0 || at >= len(isKey) || !isKey[at] {
 			members[i].Expr = o.shortenFloats(p, codecs.MemberPath(m.Name), m.Expr)
 		}
+		members[i].Expr = o.nameFloats(p, codecs.MemberPath(m.Name), members[i].Expr)
 	}
 	return members
 }

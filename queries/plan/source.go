@@ -36,6 +36,7 @@ type Source struct {
 	appended     bool           // it is a stream whose event times are the append times of its topic
 	isStage      bool           // it reads stages instead of a topic
 	isTable      bool           // a table with or without "ttl": record keys and headers identify rows
+	hasFineKey   bool           // it is a table whose key has a fraction
 	addedNames   map[int]string // by position: the names of the columns that its steps add
 	computed     map[int]string // by position: the expressions of the event time and join keys
 }

@@ -23,7 +23,16 @@ func (s *sourceStep) readStages(earlier []*stage) {
 			s.columns.failure.note(err)
 			return 0
 		}
-		return s.take(path, func(input int, o *stageOutput) int { return o.column(path, origins[input]) })
+		isFineKey := relation.Is[relation.Latest](s.read) && slices.ContainsFunc(s.read.Key, func(c relation.Column) bool {
+			return c.Path.Equal(path) && hasFraction(s.read, c)
+		})
+		return s.take(path, func(input int, o *stageOutput) int {
+			if from := origins[input]; isFineKey && from.Kind != relation.FromKey && from.Value.Tree.HasMicroseconds() {
+				key := derivedColumn{name: "key of " + expr.PathText(path), value: o.columns.expr(from.Value).Key()}
+				return o.pass(key.name, key)
+			}
+			return o.column(path, origins[input])
+		})
 	}
 	if _, latest := relation.Find[relation.Latest](s.rows); latest != nil {
 		s.read = latest

@@ -12,6 +12,7 @@ import (
 	"leat/queries/expr"
 	"leat/queries/output"
 	"leat/queries/plan/explain"
+	"leat/queries/plan/internal/rowformat"
 	"leat/queries/relation"
 	"leat/queries/spec"
 )
@@ -37,7 +38,7 @@ func (s *stage) layOutOutput(op relation.Project) {
 		s.selects = s.members(s.rows.Members)
 	case !s.passesRecords():
 		s.whole = s.record()
-		s.with = s.members(s.rows.Added())
+		s.with = s.members(append(s.fineKeyMembers(), s.rows.Added()...))
 	}
 	if s.groups != nil || s.rows.OverTables() {
 		s.key = s.columns.all(s.rows.Selected().Key)
@@ -71,6 +72,17 @@ func (s *stage) members(names []string) (list []outputField) {
 		list = append(list, outputField{name, s.value(codecs.MemberPath(name), nil)})
 	}
 	return list
+}
+
+// fineKeyMembers returns the members of a whole record that have to get the fraction which they have in the key.
+func (s *stage) fineKeyMembers() (names []string) {
+	for _, c := range s.rows.Key {
+		name := rowformat.ColumnName(c.Path)
+		if name != "" && s.rows.OverTables() && c.IsField() && s.rows.KeyValue(c).Tree.HasMicroseconds() {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // record returns the column with the whole record. It is used for rows whose fields are unknown.
@@ -119,7 +131,8 @@ func (o *resultStep) build(b *builder) error {
 		project.RewriteUnmarked(p.lastMark())
 	}
 	if o.whole >= 0 {
-		project.Whole(o.shortenFloats(b.plan, codecs.Path{}, dataflow.Column(b.layout.at(o.whole))))
+		record := o.shortenFloats(b.plan, codecs.Path{}, dataflow.Column(b.layout.at(o.whole)))
+		project.Whole(o.nameFloats(b.plan, codecs.Path{}, record))
 		for _, m := range o.shortenMembers(b.plan, b.layout.members(o.with)) {
 			project.With(m)
 		}

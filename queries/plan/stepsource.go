@@ -117,6 +117,7 @@ func (s *sourceStep) describe() Source {
 	for i := range d.Meta {
 		d.Meta[i].Field = l.at(d.Meta[i].Field)
 	}
+	d.hasFineKey = s.table != nil && hasFineTableKey(s.read)
 	d.appended = d.hasAppendTimes()
 	d.computed = map[int]string{}
 	for _, c := range s.computed {

@@ -14,6 +14,7 @@ import (
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
 	"leat/queries/plan/internal/rowformat"
+	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltype"
@@ -30,6 +31,18 @@ type table struct {
 	computed []computed // the columns in keys and compared that are expressions
 }
 
+// hasFraction reports whether a part of the key of a table is a time with microseconds. As in the key of a group, its
+// column then has them as a fraction. The results of other queries have that already, and SQL has its times as text.
+func hasFraction(table *relation.Node, part relation.Column) bool {
+	if scan, is := table.Op.(relation.Scan); is {
+		from := scan.From.(*sourcebind.Source)
+		if from.Writer != nil || from.SQLTable != nil {
+			return false
+		}
+	}
+	return part.IsField() && table.KeyValue(part).Tree.HasMicroseconds()
+}
+
 // layOutTable lays out the relation.Scan of a table.
 func (s *sourceStep) layOutTable() {
 	t := &table{number: s.number, key: s.read.Key}
@@ -38,6 +51,10 @@ func (s *sourceStep) layOutTable() {
 	}
 	for _, c := range t.key {
 		column, e := s.columns.operand(relation.Output{Column: c, Expr: s.read.KeyValue(c)}, &t.computed)
+		if hasFraction(s.read, c) {
+			e = e.Key()
+			column = s.columns.convert(column, e, c.Name, &t.computed)
+		}
 		s.columns.placed[c.ID], t.keys = column, append(t.keys, column)
 		key := e.TableKey()
 		if d := s.topic.SQLTable; d != nil {

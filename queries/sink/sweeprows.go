@@ -283,7 +283,11 @@ func (s *Sweep) read(
 			} else if keys == nil {
 				keys = groupKeys(logKeys)
 			}
-			keys.Decode(values)
+			if l.version.Sink.KeysNeedDetails() {
+				keys.Decode(WithDetails(values, headers))
+			} else {
+				keys.Decode(values)
+			}
 			l.fields.decode(values)
 			for i, value := range values {
 				at := first + log.Offset(i)

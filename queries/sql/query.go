@@ -321,6 +321,11 @@ func (q *Query) ComparedSymbols(schema logical.SchemaTypes, visit func(*scalar.E
 	logical.ComparedSymbols(q.root, schema, visit)
 }
 
+// JoinsBy is logical.JoinsBy.
+func (q *Query) JoinsBy(schema logical.SchemaTypes, wanted func(*codecs.Type) bool) bool {
+	return logical.JoinsBy(q.root, schema, wanted)
+}
+
 // Explain describes the plan, with a line for each operation.
 func (q *Query) Explain() string { return logical.Explain(q.timed) }
 

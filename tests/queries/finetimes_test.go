@@ -10,7 +10,6 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/formats"
-	"leat/queries/plan"
 )
 
 // TestMicrosecondsOfRecords: three trades are within one millisecond, and two of them at the same time.
@@ -59,15 +58,6 @@ func TestMicrosecondsOfRecords(t *testing.T) {
 			for i, c := range cases {
 				if got := strings.Join(s.sortedResults(fmt.Sprint("q", i)), " "); got != c[1] {
 					t.Errorf("%s: %s gives %s, want %s", format, c[0], got, c[1])
-				}
-			}
-			for statement, want := range map[string]bool{
-				"at, count(*) FROM t GROUP BY at": true, "id, count(at) FROM t GROUP BY id": false, "at FROM t": false,
-			} {
-				name := fmt.Sprint("stored", len(statement))
-				s.create(`{"name":"` + name + `","sql":"SELECT ` + statement + `","tables":{"t":{"topic":"in"}}}`)
-				if q, _ := s.catalogue.Find(name); plan.IsAffected(q.Parsed, 1) != want {
-					t.Errorf("%s: the upgrade of %s is not %t", format, statement, want)
 				}
 			}
 			first, last := s.written("keys", 2), s.written("latest", 1)

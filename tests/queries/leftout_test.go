@@ -234,9 +234,15 @@ func TestJSONBesideASchema(t *testing.T) {
 				s.create(named("spec", `"source":{"topic":"t"}`+fields))
 				s.create(sqlSpec("sql", "SELECT k, v FROM t"))
 				s.create(named("strict", `"source":{"topic":"t","format":"`+format+`"}`+fields))
-				for _, name := range []string{"spec", "sql"} {
-					s.wantRows(name, `{"k":"a","v":1}`, `{"k":"b","v":2}`, `{"k":null,"v":3}`)
-					s.wantRunning(name, 1)
+				const a, b = `{"k":"a","v":1}`, `{"k":"b","v":2}`
+				s.wantRows("sql", a, b, `{"k":null,"v":3}`)
+				s.wantRunning("sql", 1)
+				if format == "avro" { // it has no default for k
+					s.wantRows("spec", a, b)
+					s.wantRunning("spec", 2)
+				} else {
+					s.wantRows("spec", a, b, `{"k":"","v":3}`)
+					s.wantRunning("spec", 1)
 				}
 				s.wantRunning("strict", 3)
 			}, func(c *manage.ManagerConfig) { c.Formats = formats.New(registry) })

@@ -65,7 +65,6 @@ func TestPassedAndComputedFields(t *testing.T) {
 		{spec("filter(stops, #.at > 0)[0]", ""), stopType, stop},
 		{spec("at", ""), nanosType, avroLong(tripMicros * 1000)},
 		{spec("at", ""), `"long"`, avroLong(tripMicros / 1000)},
-		{spec("stop.x", ""), `["null","long"]`, []byte{0}},
 		{spec("s", stops), stopType, stop},
 		{spec("s.at", stops), microsType, at},
 		{spec("s.x", stops), `"double"`, infinite},
@@ -162,7 +161,6 @@ func (s *passScene) firstRow(topic string) string {
 	if err != nil || len(records) == 0 {
 		s.t.Fatalf("%d records, %v", len(records), err)
 	}
-	reader.NameFloats()
 	row, reason := reader.Row([]byte(records[0][len("-="):]))
 	return string(row) + reason
 }

@@ -20,12 +20,12 @@ import (
 
 func TestPassedValuesInParquet(t *testing.T) {
 	t.Parallel()
-	const at, cut = `"2023-11-14T22:13:20.123456Z"`, `"2023-11-14T22:13:20.123000Z"`
+	const at = `"2023-11-14T22:13:20.123456Z"`
 	for _, c := range [][3]string{
 		{`"source":{"topic":"in"}`, ``, `"at":` + at + `,"stop":{"at":` + at},
 		{`"source":{"topic":"in"}`, `,"partition_by":["id"]`, `"times":[` + at + `]}`},
-		{`"source":{"topic":"in"}`, `,"format":"ndjson"`, `"stop":{"at":1700000000123,"x":null}`},
-		{`"source":{"topic":"in","table":{"key":"at"}}`, ``, `"at":` + cut + `,"stop":{"at":` + at},
+		{`"source":{"topic":"in"}`, `,"format":"ndjson"`, `"stop":{"at":1700000000123,"x":"-Infinity"}`},
+		{`"source":{"topic":"in","table":{"key":"at"}}`, ``, `"at":` + at + `,"stop":{"at":` + at},
 		{`"sql":"SELECT at, times, stop FROM \"in\""`, ``, `{"at":` + at + `,"times":[` + at + `],"stop":{"at":1700000000123,`},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -156,7 +156,7 @@ func TestTooManyDetails(t *testing.T) {
 		nans := func(n int) []byte {
 			return slices.Concat(avroLong(int64(n)), slices.Repeat(binary.LittleEndian.AppendUint64(nil, math.Float64bits(math.NaN())), n), []byte{0})
 		}
-		s.produce(nans(53_000), nans(52_000))
+		s.produce(nans(50_000), nans(49_000))
 		s.create(`{"name":"q","source":{"topic":"in"},"select":{"a":"v","b":"v"},"sink":{"topic":"out","format":"avro"}}`)
 		rows := s.sinkRows()
 		q, err := s.catalogue.Find("q")

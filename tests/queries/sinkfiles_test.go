@@ -77,7 +77,6 @@ func (l lake) rows(t *testing.T) (rows []string) {
 		r, err := parquetfile.NewReader(bytes.NewReader(content), int64(len(content)))
 		for err == nil {
 			var row []byte
-			r.NameFloats()
 			if row, err = r.Next(); err == nil {
 				rows = append(rows, strings.TrimSuffix(name, ".parquet")+" "+strings.Replace(string(row), `,"_rest":null`, "", 1))
 			}

@@ -43,7 +43,7 @@ type valueType struct {
 	random            func(*rand.Rand) string
 	// normal maps the notations that targets have for one value to the same text. It is nil if they all have its JSON.
 	normal func(text string) string
-	// needsTypes means that the JSON of results cannot hold all values: it has no NaN, and times are milliseconds.
+	// needsTypes means that the JSON of results cannot hold all values: its times are milliseconds.
 	needsTypes bool
 }
 
@@ -149,7 +149,7 @@ var valueTypes = []valueType{
 	{name: "float", avro: `"float"`, proto: "float", edges: []string{"0.1", "3.4028234e38"}, normal: normalFloat(32),
 		random: func(r *rand.Rand) string { return fmt.Sprint(r.Float32()) }},
 	{name: "not finite", avro: `"double"`, proto: "double", edges: []string{`"NaN"`, `"Infinity"`, `"-Infinity"`},
-		normal: normalFloat(64), needsTypes: true},
+		normal: normalFloat(64)},
 	{name: "boolean", json: "v == true", avro: `"boolean"`, proto: "bool", edges: []string{"true", "false"},
 		normal: unquotedJSON},
 	{name: "text", json: "string(v)", avro: `"string"`, proto: "string", normal: unquotedJSON,

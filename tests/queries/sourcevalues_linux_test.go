@@ -394,7 +394,6 @@ func (w *valueWorld) fileRows(t *testing.T, target string, table *valueTable) (r
 			rows = append(rows, table.csvRows(t, content)...)
 		default:
 			r := try(parquetfile.NewReader(bytes.NewReader(content), int64(len(content)))).must(t)
-			r.NameFloats()
 			for row, err := r.Next(); !errors.Is(err, io.EOF); row, err = r.Next() {
 				rows = append(rows, string(try(row, err).must(t)))
 			}

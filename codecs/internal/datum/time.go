@@ -36,7 +36,7 @@ func SubMillisecond(text string) (nanos int64) {
 	return nanos % 1e6
 }
 
-// AsTime returns a number of milliseconds with a fraction, which the key of a group can be, as a whole one with a
+// AsTime returns a number of milliseconds with a fraction, as in keys and decoded records, as a whole one with a
 // detail. A small instant stays as it is, because it probably counts seconds.
 func (v Datum) AsTime(isInstant bool) Datum {
 	if v.Value.Kind != codecs.Float || isInstant && codecs.PlausibleUnit(v.Value) != codecs.Milliseconds {

@@ -28,7 +28,7 @@ func (f typedRows) TypeAt(path codecs.Path) (*codecs.Type, error) {
 
 // Decoder implements codecs.Format.
 func (f typedRows) Decoder(paths []codecs.Path) codecs.FramedDecoder {
-	return typedDecoder{jsoncodec.NewTyped(paths, f.row)}
+	return typedDecoder{jsoncodec.NewTyped(paths, f.row).ReadFloatNames()}
 }
 
 // typedDecoder implements codecs.FramedDecoder for records that have no frames.

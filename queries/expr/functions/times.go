@@ -78,6 +78,13 @@ func partOf(name string, result Kinds, part timeFunc, doc string) *Function {
 		})}
 }
 
+// hasMicroseconds reports whether the fraction of a number is that of a time in a key, rather than a sign that it
+// counts seconds. Such a key is a decimal, or a float if it has been read from JSON.
+func hasMicroseconds(x codecs.Value) bool {
+	unit := codecs.PlausibleUnit(x)
+	return x.Kind == codecs.Decimal && unit != codecs.Seconds || x.Kind == codecs.Float && unit == codecs.Milliseconds
+}
+
 // ofTime returns the Eval of a function of an instant.
 func ofTime(f timeFunc) Prepare {
 	return func(c Call) (Prepared, error) {
@@ -120,6 +127,9 @@ type instants struct {
 
 func (i instants) of(x codecs.Value) (codecs.Value, error) {
 	ms, err := codecs.Instants{Zone: i.read}.Of(x)
+	if err != nil && hasMicroseconds(x) {
+		ms, err = codecs.Instants{}.Of(x.WithoutFraction())
+	}
 	switch {
 	case lacksZone(err):
 		return codecs.Value{}, fmt.Errorf(`%w: set "time_zone" in the source`, err)

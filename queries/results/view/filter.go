@@ -41,7 +41,7 @@ func (v *Views) newFilter(ctx context.Context, q *catalogue.Query, text string) 
 			return nil, err
 		}
 	}
-	return &filter{condition: condition, decoder: jsoncodec.NewTyped(condition.Paths, row)}, nil
+	return &filter{condition: condition, decoder: jsoncodec.NewTyped(condition.Paths, row).ReadFloatNames()}, nil
 }
 
 // holds reports whether the condition is true for a row. It is not if the expression fails, see err.

@@ -44,7 +44,12 @@ func (k *schemaKeys) Key(row int) (_ []byte, err error) {
 			return nil, err
 		}
 		k.text = append(codecs.AppendJSONString(k.text, name), ':')
-		k.text = append(codecs.AppendJSON(k.text, v), ',')
+		if nanos := v.Detail().Nanos(); nanos != 0 && v.Kind == codecs.Int { // other details would change existing keys
+			k.text = codecs.AppendDetailed(k.text, v.Plain().WithDetail(codecs.NanosDetail(nanos)))
+		} else {
+			k.text = codecs.AppendJSON(k.text, v)
+		}
+		k.text = append(k.text, ',')
 	}
 	k.text[len(k.text)-1] = '}'
 	if k.buf, err = k.encoder.Append(k.buf[:0], k.text); err != nil {
@@ -69,7 +74,7 @@ func (k *textKeys) Key(row int) ([]byte, error) {
 	if err != nil || v.IsNull() {
 		return nil, err
 	}
-	k.buf = codecs.AppendKeyText(k.buf[:0], v)
+	k.buf = codecs.AppendKeyText(k.buf[:0], v.WithFraction())
 	return k.buf, nil
 }
 

@@ -36,10 +36,10 @@ type Encoder struct {
 	growth    growth
 
 	// These buffers are reused.
-	row                  Row
-	headers              []log.Headers
-	kept                 log.Headers
-	buf, detailed, value []byte
+	row        Row
+	headers    []log.Headers
+	kept       log.Headers
+	buf, value []byte
 }
 
 // NewEncoder returns the encoder of a sink. formats may be nil if the sink has no schema.
@@ -118,7 +118,7 @@ func (e *Encoder) FreeBuffers() { e.row, e.headers, e.buf = Row{}, nil, nil }
 func (e *Encoder) Read(from, to log.Offset, maxBytes int, take func(*Row) bool) (end log.Offset, err error) {
 	e.newSymbol, e.growth.refusal, e.growth.needsNewest = nil, nil, false
 	var headers *[]log.Headers
-	if !e.IsPlain() {
+	if !e.IsPlain() || e.config.Sink.KeysNeedDetails() {
 		headers = &e.headers
 	}
 	end = from
@@ -150,16 +150,23 @@ func (e *Encoder) Unblock(ctx context.Context, from, to log.Offset) error {
 
 // encodeAll returns the number of rows that were taken or omitted.
 func (e *Encoder) encodeAll(first log.Offset, values, logKeys [][]byte, take func(*Row) bool) int {
-	if e.keys != nil {
+	s := &e.config.Sink
+	detailed := values
+	if e.values != nil || s.KeysNeedDetails() {
+		detailed = sink.WithDetails(values, e.headers[:len(values)])
+	}
+	if s.KeysNeedDetails() {
+		e.keys.Decode(detailed)
+	} else if e.keys != nil {
 		e.keys.Decode(values)
 	}
 	r := &e.row
 	for i, value := range values {
-		if e.config.Sink.Omits(logKeys[i]) || e.config.IsOmitted(first+log.Offset(i)) {
+		if s.Omits(logKeys[i]) || e.config.IsOmitted(first+log.Offset(i)) {
 			continue
 		}
 		*r = Row{Offset: first + log.Offset(i), LogKey: logKeys[i]}
-		r.Err = e.encode(r, i, value)
+		r.Err = e.encode(r, i, value, detailed[i])
 		if e.newSymbol != nil || e.growth.refusal != nil || e.growth.needsNewest || !take(r) {
 			return i
 		}
@@ -167,8 +174,8 @@ func (e *Encoder) encodeAll(first log.Offset, values, logKeys [][]byte, take fun
 	return len(values)
 }
 
-// encode sets the record of r, which is row i of the decoded rows.
-func (e *Encoder) encode(r *Row, i int, value []byte) (err error) {
+// encode sets the record of r, which is row i of the decoded rows. row is value with its details.
+func (e *Encoder) encode(r *Row, i int, value, row []byte) (err error) {
 	s := &e.config.Sink
 	if r.Record.Key, err = e.keyOf(i, r.LogKey); err != nil {
 		return err
@@ -178,7 +185,6 @@ func (e *Encoder) encode(r *Row, i int, value []byte) (err error) {
 	case e.values == nil:
 		r.Record.Value = value
 	default:
-		row := e.withDetails(value, e.headers[i])
 		err := e.encodeValue(row)
 		if isUnfilled(err) && e.growth.obstacle(r.Offset, err) == nil && e.growth.explained(err) == err {
 			refuseUnfilled(e.values, false) // the source has not lost the field, so the zero is the default that the user means
@@ -212,14 +218,4 @@ func (e *Encoder) encodeValue(row []byte) (refusal error) {
 		}
 	}
 	return refusal
-}
-
-// withDetails returns a row with the details of its values. It is valid until the next call.
-func (e *Encoder) withDetails(row []byte, headers log.Headers) []byte {
-	details := output.Details(headers)
-	if details == nil {
-		return row
-	}
-	e.detailed = codecs.MergeDetails(e.detailed[:0], details, row)
-	return e.detailed
 }

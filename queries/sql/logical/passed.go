@@ -65,6 +65,23 @@ func ComparedSymbols(root *Node, schema SchemaTypes, visit func(value *scalar.Ex
 	}
 }
 
+// JoinsBy reports whether a join needs a value with a wanted type in a schema to be equal to another.
+func JoinsBy(root *Node, schema SchemaTypes, wanted func(*codecs.Type) bool) bool {
+	all := passedByNode(root, schema)
+	for _, n := range root.Nodes() {
+		op, _ := n.Op.(Join)
+		for _, c := range op.Conditions {
+			e, ok := EqualityOf(c, n.Inputs[1].Has)
+			for side := 0; ok && side < len(e.Sides); side++ {
+				if t := all[n.Inputs[side]].of(e.Sides[side]); t != nil && wanted(t) {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
 func passedByNode(root *Node, schema SchemaTypes) map[*Node]passed {
 	all := map[*Node]passed{}
 	for _, n := range root.Nodes() {

@@ -166,7 +166,7 @@ func (c *Catalogue) parsed(doc bus.Doc) (*Query, error) {
 	if q := c.known[doc.Key]; q != nil && q.Revision == doc.Version {
 		return q, nil
 	}
-	return decode(doc, c.kinds)
+	return c.decode(doc)
 }
 
 // Change changes the catalogue in one transaction. prepare is called with the current catalogue and adds to the

@@ -21,6 +21,9 @@ func (c *Catalogue) OldValuesConflict(ctx context.Context, q *Query, p, renewed 
 	if conflict := plan.Conflict(q.Parsed, old.revision); conflict != "" {
 		return conflict
 	}
+	if q.hasCutTimes() {
+		return plan.CutTimes
+	}
 	for i, source := range q.Parsed.Topics() {
 		switch {
 		case q.HasRawValues(source) && p.Sources[i].ReadsConvertedValues(ctx, c.topics):

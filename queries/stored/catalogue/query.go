@@ -34,6 +34,9 @@ type Query struct {
 
 	kinds   sink.Kinds                  // for parsing other versions
 	planned atomic.Pointer[codecs.Type] // the result of Catalogue.PlannedRow; nil until it is needed
+	// catalogue is nil in a result of Parse. It is for hasCutTimes, whose result is kept in cutTimes.
+	catalogue *Catalogue
+	cutTimes  atomic.Pointer[bool]
 }
 
 // Role is the relation of a version to its query.
@@ -53,32 +56,29 @@ type Sink struct {
 	To      sink.Sink
 }
 
-func decode(doc bus.Doc, kinds sink.Kinds) (*Query, error) {
+func (c *Catalogue) decode(doc bus.Doc) (*Query, error) {
 	e, err := bus.DecodeDoc[Entry](doc)
 	if err != nil {
 		return nil, err
 	}
-	return parseAll(e, doc.Version, doc.UpdatedMs, kinds), nil
+	return (&Query{Revision: doc.Version, ChangedMs: doc.UpdatedMs, kinds: c.kinds, catalogue: c}).WithEntry(e), nil
 }
 
 // WithEntry returns the query with an entry that has not been stored yet.
-func (q *Query) WithEntry(e Entry) *Query { return parseAll(e, q.Revision, q.ChangedMs, q.kinds) }
-
-// parseAll is like Parse, and also parses the other versions.
-func parseAll(e Entry, revision uint64, changedMs int64, kinds sink.Kinds) *Query {
-	q := Parse(e, kinds)
-	q.Revision, q.ChangedMs = revision, changedMs
+func (q *Query) WithEntry(e Entry) *Query {
+	next := Parse(e, q.kinds)
+	next.Revision, next.ChangedMs, next.catalogue = q.Revision, q.ChangedMs, q.catalogue
 	if e.Rebuild != nil {
-		q.Rebuild = q.WithVersion(*e.Rebuild, Building)
+		next.Rebuild = next.WithVersion(*e.Rebuild, Building)
 	}
 	for _, v := range e.Earlier {
-		q.Earlier = append(q.Earlier, q.WithVersion(v, Replaced))
+		next.Earlier = append(next.Earlier, next.WithVersion(v, Replaced))
 	}
-	q.moveEarlierSinks()
+	next.moveEarlierSinks()
 	for _, v := range e.Discarded {
-		q.Discarded = append(q.Discarded, q.WithVersion(v, Discarded))
+		next.Discarded = append(next.Discarded, next.WithVersion(v, Discarded))
 	}
-	return q
+	return next
 }
 
 // moveEarlierSinks gives each movable sink of a replaced version the target of the sink that continues it. The target
@@ -103,7 +103,7 @@ func (q *Query) WithVersion(v Version, r Role) *Query {
 		Name: q.Name, CreatedMs: q.CreatedMs, Paused: q.Paused, Resumes: q.Resumes, Crashes: q.Crashes, Version: v,
 		FirstName: q.FirstName,
 	}, q.kinds)
-	other.Revision, other.Role = q.Revision, r
+	other.Revision, other.Role, other.catalogue = q.Revision, r, q.catalogue
 	return other
 }
 

@@ -51,7 +51,7 @@ func (q *Query) HasRoundedCells(s *plan.Source) bool {
 // HasRoundedKey reports whether the stored keys of a table may have rounded numbers or times, so that a later record
 // would miss its row.
 func (q *Query) HasRoundedKey(table *plan.Source) bool {
-	if table.SQLTable != nil && q.decodeStamp().revision < 2 && plan.HasMicrosecondsInKey(table.SQLTable) {
+	if q.PlanRevision < microsecondsRevision && table.HasMicrosecondsInKey() {
 		return true
 	}
 	if !q.HasRoundedCells(table) {

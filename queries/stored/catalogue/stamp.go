@@ -3,6 +3,7 @@ package catalogue
 import (
 	"context"
 
+	"leat/codecs/formats"
 	"leat/codecs/recordkey"
 	"leat/queries/plan"
 	"leat/queries/spec/sqltable"
@@ -123,7 +124,32 @@ func (v *Version) decodeStamp() (d decodedStamp) {
 func (v *Version) Semantics() plan.Semantics { return v.decodeStamp().semantics }
 
 // NeedsUpgrade reports whether a fix has changed what the state of the version holds. Such a version has no job.
-func (q *Query) NeedsUpgrade() bool { return plan.IsAffected(q.Parsed, q.decodeStamp().revision) }
+func (q *Query) NeedsUpgrade() bool {
+	return plan.IsAffected(q.Parsed, q.decodeStamp().revision) || q.hasCutTimes()
+}
+
+// microsecondsRevision is the first plan.Revision in which keys have the microseconds of a schema.
+const microsecondsRevision = 2
+
+// hasCutTimes reports whether the keys in the state of q lack microseconds that its records may have.
+func (q *Query) hasCutTimes() bool {
+	c := q.catalogue
+	if q.PlanRevision >= microsecondsRevision || c == nil || q.Parsed == nil {
+		return false
+	}
+	if has := q.cutTimes.Load(); has != nil {
+		return *has
+	}
+	names := plan.Names{
+		Topics: c.topics, Formats: c.formats, Pins: q.Formats, Existing: true, Semantics: q.Semantics(), SinkKinds: c.kinds,
+	}
+	ctx := formats.Local(context.Background())
+	has, known := names.WithLaterPins(q.LaterFormats).HasKeysWithMicroseconds(ctx, q.Parsed)
+	if known {
+		q.cutTimes.Store(&has)
+	}
+	return has
+}
 
 // KeptSQLPins returns the pins of p, a plan that keeps the state of q. Until q has been brought up to date, they keep
 // the number of its planner, which says how that state was computed.

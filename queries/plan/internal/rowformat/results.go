@@ -75,7 +75,7 @@ func (f *resultFormat) String() string { return "the rows of query " + f.writer.
 // Pin implements codecs.Format.
 func (f *resultFormat) Pin() string { return "" }
 
-// TypeAt implements codecs.Format. A float that is not finite is written as null.
+// TypeAt implements codecs.Format. Earlier releases have written a float that is not finite as null.
 func (f *resultFormat) TypeAt(path codecs.Path) (*codecs.Type, error) {
 	t, err := presentType(f.typeIn, f.row, f.present.Load(), path)
 	if err == nil && t.Possible().Has(codecs.Float) {
@@ -138,11 +138,11 @@ func joinDottedNames(t *codecs.Type, steps []codecs.Step) []codecs.Step {
 
 // Decoder implements codecs.Format.
 func (f *resultFormat) Decoder(paths []codecs.Path) codecs.FramedDecoder {
-	d := &resultDecoder{format: f, row: f.row}
+	d := &resultDecoder{format: f}
 	for _, path := range paths {
 		d.paths = append(d.paths, f.stored(path))
 	}
-	d.Typed = jsoncodec.NewTyped(d.paths, d.row)
+	d.use(f.row)
 	return d
 }
 
@@ -154,11 +154,19 @@ type resultDecoder struct {
 	row    *codecs.Type // that Typed was made for
 }
 
+// use sets the type of the rows. A NaN that comes from a database or from SQL stays a text, as it is in its table.
+func (d *resultDecoder) use(row *codecs.Type) {
+	d.row, d.Typed = row, jsoncodec.NewTyped(d.paths, row)
+	if !d.format.writer.Evolves {
+		d.ReadFloatNames()
+	}
+}
+
 // Prepare implements codecs.FramedDecoder.
 func (d *resultDecoder) Prepare(ctx context.Context, _ [][]byte) error {
 	err := d.format.lookUp(ctx)
 	if present := d.format.present.Load(); present != nil && present != d.row {
-		d.row, d.Typed = present, jsoncodec.NewTyped(d.paths, present)
+		d.use(present)
 	}
 	return err
 }

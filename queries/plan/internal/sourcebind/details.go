@@ -32,7 +32,7 @@ func (b *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.For
 func hasRoundedTimes(s *spec.Source) bool {
 	w := s.Writer
 	return w != nil && !w.HasSQL && w.Row != nil && slices.ContainsFunc(w.Row.Fields, func(f codecs.TypeField) bool {
-		isKey := w.Grouped && slices.ContainsFunc(w.Key, func(k spec.KeyMember) bool { return k.Name == f.Name })
+		isKey := slices.ContainsFunc(w.Key, func(k spec.KeyMember) bool { return k.Name == f.Name || k.Path == f.Name })
 		return !isKey && f.Type.Contains((*codecs.Type).IsFineTime)
 	})
 }

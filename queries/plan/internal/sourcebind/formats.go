@@ -42,6 +42,7 @@ func (b *Binding) bindFormat(s *topicSource) {
 	q := codecs.FormatSpec{
 		Topic: s.Topic, Name: s.spec.Format, Schema: s.spec.Schema, SchemasOf: b.SchemasOf, Exact: s.Options != nil,
 		WiderNumbers: s.SQLTable == nil, AllVersions: b.AllVersions, LaterSymbols: b.parsed.Strings,
+		EncodeJSON: s.SQLTable == nil && !b.DescribesTable, // SQL converts each column by itself
 	}
 	if s.Index < len(b.Pins) {
 		q.Pin = b.Pins[s.Index]
