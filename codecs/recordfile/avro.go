@@ -52,12 +52,6 @@ func (c *containerRecords) next() ([]byte, error) {
 
 func (c *containerRecords) at() int { return c.number }
 
-// hasChanges reports whether the records have the members that mark changes.
-func (c *containerRecords) hasChanges() bool {
-	fields := c.file.Schema().Type().Fields
-	return position(fields, "_op") >= 0 && position(fields, "_offset") >= 0
-}
-
 // noteInfinite adds notes on the times of a record that stand for infinity. Unlike the times of Parquet they are
 // numbers in a row, so they cannot say that themselves.
 func (c *containerRecords) noteInfinite(record []byte) {

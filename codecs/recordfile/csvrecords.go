@@ -57,7 +57,10 @@ func openCSV(in *lookahead, tables []LineTable, o Options) (*csvRecords, error) 
 	}
 	sample = sample[in.taken-before:]
 	r.findDecimal(r.file.rowsOf(sample))
-	return r, r.check(r.file.rowsOf(sample))
+	if err := r.check(r.file.rowsOf(sample)); err != nil {
+		return nil, err
+	}
+	return r, r.file.checkTotal(r.file.rowsOf(sample), cmp.Or(r.decimal, '.'))
 }
 
 // readHeader consumes the header if there is one, and names the columns of the file. start is the index of the first

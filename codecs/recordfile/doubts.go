@@ -3,7 +3,9 @@ package recordfile
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -235,6 +237,31 @@ func (t *table) notice(cells []string, line int) {
 		t.total.keep(label, line)
 		t.totals++
 	}
+}
+
+// checkTotal returns an error if a sample has all rows of the table, and the last one sums up the others by its label
+// and by one of its numbers.
+func (t *table) checkTotal(sample *rowReader, decimal byte) error {
+	if t.totals != 1 || t.total.line != t.seen || sample.isPart || slices.Contains(t.hints.Text, t.columns[0].name) {
+		return nil
+	}
+	sums, rows := make([]float64, len(t.columns)), 0
+	for cells, err := t.read(sample); err == nil; cells, err = t.read(sample) {
+		for i, cell := range cells[:min(len(cells), len(sums))] {
+			if cell = strings.TrimSpace(cell); numberForm(cell) == 0 {
+				continue
+			}
+			n, _ := strconv.ParseFloat(string(appendNumber(nil, cell, decimal)), 64) // 0 is no sum
+			if sample.line == t.total.line && rows > 1 && n != 0 && math.Abs(n-sums[i]) <= math.Abs(n)/1000 {
+				return fmt.Errorf("line %d begins with %q, and sums up the other rows: add %s to leave it out, or %s to "+
+					"read it as a row", t.total.line, t.total.cell, t.hints.skipOption(t.total.line),
+					t.hints.option("text", t.columns[0].name))
+			}
+			sums[i] += n
+		}
+		rows++
+	}
+	return nil
 }
 
 // doubtTitle adds a note if the only column of a table begins with a few lines above its only empty line. These may be

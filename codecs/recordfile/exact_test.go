@@ -39,6 +39,28 @@ func TestAmbiguousNumbers(t *testing.T) {
 	}
 }
 
+// TestTotals follows each hint that the error names.
+func TestTotals(t *testing.T) {
+	t.Parallel()
+	for text, isSum := range map[string]bool{
+		"i,q\nA,7\nB,2\nTotal,9\n":              true,
+		"i;n;q\nA;1;7,5\nB;1;2\nSumme:;;9,50\n": true,
+		"i,q\nShell,7\nBP,2\nTotal,5\n":         false,
+		"i,q\nA,7\nB,2\nTotal,9\nC,1\n":         false,
+		"i,year\nShell,2026\nTotal,2026\n":      false,
+	} {
+		rows, err := read(t, text, Options{Name: "x.csv"})
+		if (err != nil) != isSum || isSum && (rows != nil || !strings.Contains(err.Error(), "--skip-line 4 to leave it out, or --text i")) {
+			t.Errorf("%q: %q, %v", text, rows, err)
+		}
+		for want, h := range map[int]Hints{2: {SkipLines: []int{4}}, 3: {Text: []string{"i"}}} {
+			if rows, err = read(t, text, Options{Name: "x.csv", Hints: h}); isSum && (err != nil || len(rows) != want) {
+				t.Errorf("%q with %+v: %q, %v", text, h, rows, err)
+			}
+		}
+	}
+}
+
 func TestBrokenJSONIsNotReadAsLines(t *testing.T) {
 	t.Parallel()
 	for text, records := range map[string]int{ // -1 for an error

@@ -141,7 +141,8 @@ const maxNotes = 10
 // notes returns sentences about what may be meant otherwise than it is read.
 func (t *table) notes() []string {
 	list := slices.Clone(t.doubts)
-	if t.totals == 1 { // where it occurs more often, the word is a category
+	// Where the word occurs more often, it is a category.
+	if t.totals == 1 && !slices.Contains(t.hints.Text, t.columns[0].name) {
 		list = append(list, fmt.Sprintf("line %d is read as a row, although it begins with %q; if it sums up other rows, add %s",
 			t.total.line, t.total.cell, t.hints.skipOption(t.total.line)))
 	}

@@ -53,6 +53,27 @@ func continues(files []*placedFile) bool {
 	return true
 }
 
+// RepeatingRun returns the beginning of the names of the newest files that a query has written, if it has started over
+// since it wrote others of them. Otherwise it returns "".
+func RepeatingRun(files []File) (newest string) {
+	var placed []*placedFile
+	for _, file := range files {
+		placed = append(placed, place(file))
+	}
+	sortFiles(placed)
+	last, repeating := map[string]*placedFile{}, "" // by query
+	for _, f := range placed {
+		if before := last[f.query]; before != nil && before.run != f.run && f.first <= before.first {
+			repeating = f.query
+		}
+		last[f.query] = f
+		if f.query == repeating {
+			newest = f.run
+		}
+	}
+	return newest
+}
+
 // compareNames compares texts, but the numbers in them by value, so that part-2 comes before part-10.
 func compareNames(a, b string) int {
 	for a != "" && b != "" {

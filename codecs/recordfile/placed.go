@@ -53,10 +53,6 @@ func (r *Reader) complete(f *placedFile, types folderTypes, o *Options, alone bo
 	}
 	c := &completion{hasRest: f.ofSink() && f.format != "ndjson", marksDeletions: o.MarkDeletions && r.schema == ""}
 	c.restores, r.completion = c.hasRest && !alone, c
-	if file, ok := r.records.(*containerRecords); ok && o.Table && file.hasChanges() {
-		r.notes = append(r.notes, `the deletions that "_op" marks in an Avro file do not delete rows of a table: add `+
-			`"filter": "_op != 'delete'" to the query`)
-	}
 	if f.ofSink() && parquet == nil { // its rows have these members themselves
 		return
 	}
@@ -165,6 +161,11 @@ const (
 	upsertStart   = `{"_op":"upsert","_offset":`
 	deletionStart = `{"_op":"delete","_offset":`
 )
+
+// IsChange reports whether a row in JSON has the marks of a change.
+func IsChange(row []byte) bool {
+	return bytes.Contains(row, []byte(upsertStart[1:])) || isDeletion(row)
+}
 
 // isDeletion reports whether a row is marked as a deletion. An export of results has the marks after its own members.
 func isDeletion(row []byte) (is bool) {

@@ -117,8 +117,9 @@ func newTable(in *lookahead, sample []byte, l *layout, hints Hints) (*table, err
 			return nil, err
 		}
 	}
-	t.learn(t.rowsOf(sample[in.taken-before:]))
-	return t, nil
+	sample = sample[in.taken-before:]
+	t.learn(t.rowsOf(sample))
+	return t, t.checkTotal(t.rowsOf(sample), cmp.Or(t.signs.said, t.signs.found, '.'))
 }
 
 // rowsOf returns a reader for a sample, which begins with the next row.

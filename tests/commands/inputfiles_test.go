@@ -147,6 +147,28 @@ func TestWarningsOnIncompleteFolders(t *testing.T) {
 	}
 }
 
+// TestFolderOfSeveralRuns follows both patterns that the refusal names.
+func TestFolderOfSeveralRuns(t *testing.T) {
+	t.Parallel()
+	const first, second, text = "q-20260305T140700_aaaaaaaa-", "q-20260305T140701_bbbbbbbb-", `{"name":"r","source":{"topic":"t"}}`
+	dir := t.TempDir()
+	for _, name := range []string{"spec.json", "again/" + first + "000000000000.ndjson", "again/" + second + "000000000000.ndjson",
+		"further/" + first + "000000000000.ndjson", "further/" + second + "000000000001.ndjson"} {
+		file := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const newest, all = "again/**/" + second + "*", "again/**/*"
+	for input, rows := range map[string]int{"again": 0, newest: 1, all: 2, "further": 2} {
+		got := leat(t, "", nil, "query", "run", filepath.Join(dir, "spec.json"), "--input", filepath.Join(dir, input))
+		isAdvised := strings.Contains(got.err, newest+"'") && strings.Contains(got.err, all+"'")
+		if strings.Count(got.out, "\n") != rows || isAdvised != (rows == 0) {
+			t.Errorf("%s gives %+v, want %d rows", input, got, rows)
+		}
+	}
+}
+
 // TestAmbiguousColumn: 1.204 is refused only if the query reads its column.
 func TestAmbiguousColumn(t *testing.T) {
 	t.Parallel()

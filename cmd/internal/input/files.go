@@ -111,6 +111,11 @@ func Find(s *cli.Session, name string) (files []recordfile.File, err error) {
 				Open: func() (io.ReadCloser, error) { return store.Open(ctx, e.Name) }})
 		}
 	}
+	if run := recordfile.RepeatingRun(files); run != "" && !pattern {
+		return nil, &cli.Error{Exit: cli.ExitFailure, Code: "several_runs", Text: fmt.Sprintf("%s has files of a query "+
+			"that has started over, so rows repeat: for its newest run, name the pattern '%s'; for all files, '%s'", name,
+			store.Address("**/"+run+"-*"), store.Address("**/*"))}
+	}
 	if len(skipped) > 0 {
 		s.Warn(fmt.Sprintf("%s in %s, such as %s, %s skipped for the extension; to read them, name a pattern like '%s'",
 			output.Plural(len(skipped), "file"), name, skipped[0], output.WasOrWere(int64(len(skipped))),

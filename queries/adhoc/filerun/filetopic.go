@@ -35,6 +35,7 @@ const (
 // others in a temporary file.
 type fileTopic struct {
 	ambiguous ambiguities
+	isTable   bool // the query reads it as one
 
 	topic bus.Topic // all records have the time of its creation as their append time
 

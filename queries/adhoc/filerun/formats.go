@@ -25,7 +25,11 @@ func (f fileFormats) Source(ctx context.Context, spec codecs.FormatSpec) (codecs
 	if spec.Written == "" && spec.Name == "" && spec.Schema == "" && spec.Message == "" {
 		return nil, nil
 	}
-	return f.library.Source(ctx, spec)
+	format, err := f.library.Source(ctx, spec)
+	if err == nil && spec.Written != "" && f.fileTopics[spec.Topic].isTable && hasMarks(format) {
+		format = avroChanges{format}
+	}
+	return format, err
 }
 
 // Sink implements plan.Formats: sinks are not written to.

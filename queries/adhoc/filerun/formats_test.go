@@ -76,6 +76,50 @@ func TestEveryFormatAsTable(t *testing.T) {
 	}
 }
 
+// TestChangesInEveryFormat follows the advice for an aggregate that takes changes for a stream.
+func TestChangesInEveryFormat(t *testing.T) {
+	t.Parallel()
+	const schema = `{"type":"record","name":"R","fields":[{"name":"k","type":"string"},{"name":"v","type":"int"},
+		{"name":"_op","type":"string"},{"name":"_offset","type":"long"}]}`
+	rows := []string{`{"k":"a","v":5,"_op":"upsert","_offset":0}`, `{"k":"b","v":7,"_op":"upsert","_offset":1}`,
+		`{"k":"a","v":0,"_op":"delete","_offset":2}`}
+	const sum = `,"aggregate":{"sum":"sum(v)"}`
+	for spec, want := range map[string]string{ // "" for a refusal
+		`"source":{"topic":"t"}` + sum:                            "",
+		`"source":{"topic":"t","table":{"key":"k"}}` + sum:        `{"sum":7}`,
+		`"source":{"topic":"t","table":false}` + sum:              `{"sum":12}`,
+		`"source":{"topic":"t"},"filter":"_op == 'upsert'"` + sum: `{"sum":12}`,
+		`"source":{"topic":"t"},"select":{"v":"v"}`:               `{"v":5}{"v":7}{"v":0}`,
+	} {
+		for format, content := range map[string]string{
+			"NDJSON": strings.Join(rows, "\n"), "Avro": string(containerWith(t, schema, rows...)), "Parquet": parquetOf(t, rows...),
+		} {
+			got, err := runOver(t.Context(), `{"name":"q",`+spec+`}`, 1, input("t", content))
+			if strings.Join(got.rows, "") != want || (err != nil) != (want == "") ||
+				err != nil && !strings.Contains(err.Error(), `"table": {"key"`) {
+				t.Errorf("%s over %s gives %v, want %s: %v", spec, format, got.rows, want, err)
+			}
+		}
+	}
+}
+
+func TestNaNOfParquet(t *testing.T) {
+	t.Parallel()
+	var schema parquetfile.Schema
+	schema.Declare(&codecs.Type{Fields: []codecs.TypeField{{Name: "x", Type: codecs.ScalarType(codecs.Kinds(codecs.Float))}}})
+	content := parquetWith(t, &schema, `{"x":1.5}`, `{"x":"NaN"}`)
+	for spec, want := range map[string]string{
+		`"source":{"topic":"t"}`: `{"x":1.5}{"x":"NaN"}`,
+		`"source":{"topic":"t"},"aggregate":{"n":"count(x)","sum":"sum(x)"}`: `{"n":2,"sum":"NaN"}`,
+		`"sql":"SELECT count(x) AS n, sum(x) FROM t"`:                        `{"n":2,"sum":"NaN"}`,
+	} {
+		got, err := runOver(t.Context(), `{"name":"q",`+spec+`}`, 1, input("t", content))
+		if err != nil || strings.Join(got.rows, "") != want {
+			t.Errorf("%s gives %v, want %s: %v", spec, got.rows, want, err)
+		}
+	}
+}
+
 // TestTimesOfParquet: the times of a file are compared by value, also after a stage and in a join.
 func TestTimesOfParquet(t *testing.T) {
 	t.Parallel()

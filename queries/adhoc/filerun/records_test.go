@@ -24,12 +24,17 @@ const (
 // containerOf is a container file of rows in JSON.
 func containerOf(t *testing.T, rows ...string) []byte {
 	t.Helper()
-	schema, err := avrocodec.ParseSchema(fileSchema, nil)
+	return containerWith(t, fileSchema, rows...)
+}
+
+func containerWith(t *testing.T, text string, rows ...string) []byte {
+	t.Helper()
+	schema, err := avrocodec.ParseSchema(text, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var file bytes.Buffer
-	w, err := container.NewWriter(&file, fileSchema, container.Deflate, [16]byte{1})
+	w, err := container.NewWriter(&file, text, container.Deflate, [16]byte{1})
 	if err != nil {
 		t.Fatal(err)
 	}

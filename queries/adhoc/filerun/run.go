@@ -134,6 +134,9 @@ func Run(ctx context.Context, c Config) (checkpoint.RowCounts, error) {
 	if err := sources.checkColumns(plan); err != nil {
 		return none, err
 	}
+	if err := sources.checkChanges(ctx, q, plan); err != nil {
+		return none, err
+	}
 	if c.Planned != nil {
 		if err := c.Planned(plan); err != nil {
 			return none, err
@@ -174,7 +177,7 @@ func (f *fileTopic) openInput(
 	for _, source := range q.Topics() {
 		o.Table = o.Table || source.Topic == input.Topic && source.Table != nil
 	}
-	o.MarkDeletions = o.Table
+	o.MarkDeletions, f.isTable = o.Table, o.Table
 	if tables := lineTables(q, input, declared); tables != nil {
 		o.Lines, o.LineTables = true, func() []recordfile.LineTable { return tables }
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"leat/codecs"
-	"leat/codecs/debezium"
 	"leat/codecs/jsoncodec"
 )
 
@@ -20,7 +19,7 @@ func (typedRows) Pin() string { return "" }
 // TypeAt implements codecs.Format.
 func (f typedRows) TypeAt(path codecs.Path) (*codecs.Type, error) {
 	t, err := f.row.At(path)
-	if err != nil && path.Equal(codecs.MemberPath(debezium.DeletedMember)) && f.row.Leads(codecs.MemberPath("_op")) {
+	if err != nil && path.Equal(deleted) && f.row.Leads(operation) {
 		return codecs.ScalarType(codecs.Kinds(codecs.String, codecs.Missing)), nil // see recordfile.Options.MarkDeletions
 	}
 	return t, err
