@@ -54,7 +54,7 @@ func (w *warnings) checkFirstTimes(last *checkpoint.Checkpoint) error {
 		return nil
 	}
 	for i, times := range w.flow.sources.Times {
-		if _, seems := times.Misread(i); seems != codecs.UnstatedUnit {
+		if _, seems := times.Misread(i); seems != codecs.UnstatedUnit && !seems.CountsDays() {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second) // for schemas, which the job has
 			defer cancel()
 			return w.flow.plan.MistakesInTopics(ctx, w.flow.topics)
