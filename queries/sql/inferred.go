@@ -80,7 +80,8 @@ func (q *Query) OnlyPasses(column string) bool {
 		case logical.Project:
 			used = nil
 			for _, o := range op.Outputs {
-				if o.Expr.Op != scalar.OpColumn {
+				sorts := n == q.root && slices.ContainsFunc(q.Order, func(k Order) bool { return k.Member == o.Column.Name })
+				if sorts || o.Expr.Op != scalar.OpColumn {
 					used = append(used, o.Expr)
 				} else if reads(o.Expr) {
 					copies = append(copies, o.Column)
