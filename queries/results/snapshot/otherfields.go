@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"leat/codecs"
+	"leat/codecs/debezium"
 	"leat/codecs/jsoncodec"
 	"leat/log"
 	"leat/queries/spec/sqltable"
@@ -54,7 +55,8 @@ func newFieldWatch(t Table) *fieldWatch {
 	if !t.Starred || t.Kind != sqltable.Topic || !t.Sampled || t.Rows <= sqltable.SampleRows/2 {
 		return nil
 	}
-	w := &fieldWatch{table: t.Definition, columns: map[string]bool{}, places: map[string]int{}}
+	w := &fieldWatch{table: t.Definition, places: map[string]int{}}
+	w.columns = map[string]bool{debezium.DeletedMember: t.Changes} // most such records have it, and add takes a lock
 	for _, c := range t.Columns {
 		w.columns[c.Name] = true
 	}
