@@ -113,7 +113,8 @@ func Find(s *cli.Session, name string) (files []recordfile.File, err error) {
 	}
 	if run := recordfile.RepeatingRun(files); run != "" && !pattern {
 		return nil, &cli.Error{Exit: cli.ExitFailure, Code: "several_runs", Text: fmt.Sprintf("%s has files of a query "+
-			"that has started over, so rows repeat: for its newest run, name the pattern '%s'; for all files, '%s'", name,
+			"that has started over, so rows repeat: for its newest run alone, which lacks the rows from before a restore or "+
+			"a replacement, name the pattern '%s'; for all files, '%s'", name,
 			store.Address("**/"+run+"-*"), store.Address("**/*"))}
 	}
 	if len(skipped) > 0 {
