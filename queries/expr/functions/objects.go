@@ -133,7 +133,11 @@ func (w *objectWriter) value() (codecs.Value, error) {
 			text = append(text, ',')
 		}
 		text = append(codecs.AppendJSONString(text, name), ':')
-		if text = codecs.AppendElement(text, w.values[i]); len(text) > MaxText {
+		v := w.values[i]
+		if !v.IsFinite() { // its text is null
+			v = v.WithFloatDetail()
+		}
+		if text = codecs.AppendElement(text, v); len(text) > MaxText {
 			return codecs.Value{}, fmt.Errorf("the object has more than %d bytes", MaxText)
 		}
 	}
