@@ -10,7 +10,7 @@ import (
 
 // Strictness makes a job stop where a dead letter would leave out records that are not to blame: at a row of a group,
 // unless the spec has "on_error", and at a record that contradicts inferred columns. It also stops at first records
-// whose join keys are never equal.
+// whose join keys are never equal, or whose times have another unit.
 type Strictness struct {
 	// Tolerates reports whether the records with a misfit are dead letters. Workers call it concurrently. If it is nil,
 	// plan.Plan.MayLeaveOut decides.

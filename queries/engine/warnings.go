@@ -50,7 +50,7 @@ func (w *warnings) record(next, last *checkpoint.Checkpoint) {
 // checkFirstTimes returns an error if the first records of a query show that it misreads their event times. Its topics
 // were empty when it was created, or it would have been refused. A later record is only the cause of a warning.
 func (w *warnings) checkFirstTimes(last *checkpoint.Checkpoint) error {
-	if last.Rows.In > 0 || w.once {
+	if last.Rows.In > 0 || w.once || w.flow.strictness == nil {
 		return nil
 	}
 	for i, times := range w.flow.sources.Times {
