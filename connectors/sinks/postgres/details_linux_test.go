@@ -39,7 +39,7 @@ func testDetails(t *testing.T, database *schema) {
 		{"avro", "", "", both},
 		{"avro", "", `,"key":"at","keep_types":false`, at + rest},
 		{"avro", "", `,"key":"at"`, both},
-		{"avro", "at timestamp(3), clocks bigint[], x text, xs jsonb", "", at + "|{3723000}|NaN|[null]\n" + at + "|{3723000}|NaN|[null]"},
+		{"avro", "at timestamp(3), clocks bigint[], x text, xs jsonb", "", at + `|{3723000}|NaN|["-Infinity"]` + "\n" + at + `|{3723000}|NaN|["-Infinity"]`},
 		{"avro", "at timestamp, clocks time[], x int, xs float4[]", "", ""},
 		{"proto", "", `,"keep_types":false`, "-2\n0\n2"},
 		{"proto", "", "", intervals},

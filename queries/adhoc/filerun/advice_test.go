@@ -26,7 +26,7 @@ func TestAdviceOverFiles(t *testing.T) {
 	}{
 		{join, ttl, `{"id":1}`, 0, `("table": \{.*?\})`},
 		{join, ttl, `{"id":1}`, 1_800_000_000_000, `("until": "end") and ("table": true)`},
-		{strings.Replace(count, "@", `,"table":{"key":"id"}@`, 1), envelope, `{"id":1,"status":"open"}`, 0, `leave "envelope" out`},
+		{strings.Replace(count, "@", `,"table":{"key":"id"}@`, 1), envelope, `{"id":1,"status":"open"}`, 0, `for plain rows remove "envelope"`},
 		{strings.Replace(count, "@", envelope+`,@`, 1), `"start":"earliest"`, `{"op":"c","after":{"id":1}}`, 0, `("table": false)`},
 	} {
 		run := func(members string) (rows, warnings string) {
@@ -35,7 +35,11 @@ func TestAdviceOverFiles(t *testing.T) {
 				AppendMs: c.appendMs, Inputs: []Input{{Topic: "t", Open: text(c.records)}},
 				Output: engine.Output{
 					Results: func(row []byte) error { rows += string(row); return nil },
-					Warned:  func(all spec.Warnings) { warnings = strings.Join(all, "\n") },
+					Warned:  func(all spec.Warnings) { warnings += strings.Join(all, "\n") },
+					DeadLetters: func(row []byte) error {
+						warnings += strings.ReplaceAll(string(row), `\"`, `"`)
+						return nil
+					},
 				},
 			}
 			if c.members == join {
