@@ -149,6 +149,11 @@ func (r *editRun) explain(err error) error {
 	if err == nil {
 		return nil
 	}
+	// Such a join would have been refused if its topics had had these records at its creation.
+	if strings.Contains(err.Error(), "in the sampled records: they are never equal") {
+		r.rounds = editRounds
+		return nil
+	}
 	return fmt.Errorf("%w\n%s", err, strings.Join(r.steps, "\n"))
 }
 
