@@ -42,7 +42,7 @@ func (m *machine) messageText(t *message, pieces int32) {
 
 func (m *machine) fieldText(f *field, h head) {
 	switch {
-	case h.first < 0 && m.details:
+	case h.first < 0 && (m.details || !f.absent.IsFinite()):
 		m.appendScalar(m.absent(f))
 	case h.first < 0:
 		m.arena = append(m.arena, f.text...)
