@@ -157,7 +157,9 @@ func (n *bubbleNode) expire(topic string, partition, before int) error {
 }
 
 // withOnError returns a spec whose groups may fail, as they do in the model.
-func withOnError(spec []byte) []byte { return append([]byte(`{"on_error":{"topic":"errors"},`), spec[1:]...) }
+func withOnError(spec []byte) []byte {
+	return append([]byte(`{"on_error":{"topic":"errors"},`), spec[1:]...)
+}
 
 func (n *bubbleNode) create(spec []byte) error {
 	_, _, _, err := n.manager.Changes.Create(n.t.Context(), withOnError(spec))
