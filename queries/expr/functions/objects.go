@@ -134,7 +134,7 @@ func (w *objectWriter) value() (codecs.Value, error) {
 		}
 		text = append(codecs.AppendJSONString(text, name), ':')
 		v := w.values[i]
-		if !v.IsFinite() { // its text is null
+		if !v.IsFinite() && v.Detail() == 0 { // its text is null
 			v = v.WithFloatDetail()
 		}
 		if text = codecs.AppendElement(text, v); len(text) > MaxText {
