@@ -194,7 +194,7 @@ type Join struct {
 	UnmatchedRight *int64 `json:"unmatched_right"` // nil for semi joins, anti joins and joins with a table
 }
 
-// Pattern has the counters of a pattern. Nodes no longer send them, because a pattern fails instead of losing a match.
+// Pattern has the counters of a pattern. It is always absent, because a pattern fails instead of losing a match.
 type Pattern struct {
 	Step string `json:"step"` // ID in the plan
 	// SkippedAttempts is the number of rows that began no attempt, because their key had too many already.

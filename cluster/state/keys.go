@@ -158,7 +158,7 @@ func (s *State) KeysAtRisk(id PartitionID, key KeyHash) []KeyPlace {
 	return risks
 }
 
-// trimKeys forgets the keys that a partition no longer needs.
+// trimKeys deletes the expired idempotency keys of a partition.
 func (s *State) trimKeys(p *Partition) {
 	before := p.keys.memory()
 	if dueMs := p.keys.trim(keyWindowOf(s.keyed), s.logTimeMs); dueMs > 0 {

@@ -34,8 +34,8 @@ type attempt struct {
 	failure []byte // why one of them could not be computed; empty if all could
 }
 
-// standIn is the failure of an attempt that has outlived its deadline in place of those that it leads. It lasts as long
-// as any of them, and matches if any of them would, but lacks their values. The text is stored.
+// standIn marks, in attempt.failure, an expired attempt that represents the attempts that MaxAttempts has dropped after
+// it. It expires with the last of them, and matches if any of them would, but lacks their values. The text is stored.
 const standIn = "the key had too many attempts"
 
 // step is a Step with the accumulators of all attempts in memory that are in it.

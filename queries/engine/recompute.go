@@ -75,7 +75,7 @@ func (j *Job) recompute(ctx context.Context) error {
 
 // readAgainTo rereads all partitions up to their offsets in target (phase 1).
 func (j *Job) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) error {
-	// What has been committed without a row cannot stop at it any more.
+	// These epochs are already committed, so their late rows and dead letters must not fail the job.
 	strictness := j.flow.strictness
 	j.flow.passesLateRows, j.flow.strictness = true, nil
 	defer func() { j.flow.passesLateRows, j.flow.strictness = j.transient, strictness }()

@@ -23,8 +23,8 @@ func (s fileTopics) check(hints *recordfile.Hints) error {
 	return hints.Check(files...)
 }
 
-// ambiguities decides which ambiguous columns of an input are errors: those that the query reads. Rows may be read
-// before there is a plan.
+// ambiguities reports an ambiguous column of an input as an error only if the query reads that column. It keeps the
+// errors that arise before the query has been planned.
 type ambiguities struct {
 	early map[string]error // by column
 	reads func(column string) bool
