@@ -8,6 +8,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/gate"
+	"leat/api/intake"
 	"leat/api/node"
 	"leat/api/queries"
 	"leat/api/schemas"
@@ -40,9 +41,10 @@ type Config struct {
 	SchemaCache *formats.Cache   // nil = one of its own
 	Formats     oneshot.Decoders // nil: one-shot queries and joins read JSON only
 	Readiness   Readiness
-	Freezes     gate.Freezes  // nil = none are noticed
-	Tokens      access.Tokens // empty = no token is required, unless Dev
-	Origins     []string      // of web pages that may call this node, see access.ParseOrigins
+	Intake      intake.Checker // its Cluster is Node by default
+	Freezes     gate.Freezes   // nil = none are noticed
+	Tokens      access.Tokens  // empty = no token is required, unless Dev
+	Origins     []string       // of web pages that may call this node, see access.ParseOrigins
 	Limits      node.Limits
 	URL         string      // at which clients reach this node; "" = the address of the listener
 	TLS         *tls.Config // of the connections of clients; nil = they are not encrypted
@@ -79,6 +81,9 @@ type Config struct {
 func (c Config) withDefaults() Config {
 	if c.Forwarding == nil {
 		c.Forwarding = c.Node
+	}
+	if c.Intake.Cluster == nil {
+		c.Intake.Cluster = c.Node
 	}
 	c.NodeID = cmp.Or(c.NodeID, "1")
 	if c.Tier == nil {

@@ -17,12 +17,50 @@ import (
 // partition are appended atomically. With an idempotency key, a retry appends only the records that are missing.
 func (h *produceHandler) produceEnvelopes(req *transport.Request, p produceOptions, body []byte, bodyErr error) error {
 	blocks, err := node.ReadPartition(h.node, req, &p.topic, func(int64) ([]*log.Block, error) {
-		return h.splitAsBefore(req, &p, body)
+		return h.splitAsBefore(req, &p, func(place placer) error { return p.common.Envelopes(body, place) })
 	})
 	if err := worse(err, bodyErr); err != nil {
 		return err
 	}
 	defer h.giveBlocks(blocks)
+	ctx := p.context(req)
+	done, err := h.appendBlocks(ctx, &p, blocks)
+	if err == nil {
+		h.warnOfFormat(&p, blocks...)
+	}
+	return h.answer(ctx, req, &p, &done, err)
+}
+
+// spread appends the records of a block as envelopes with their keys would be.
+func (h *produceHandler) spread(
+	ctx context.Context, req *transport.Request, p *produceOptions, block *log.Block,
+) (produced, error) {
+	if err := req.Reserve(2 * int64(len(block.Bytes))); err != nil { // the blocks grow in steps
+		return produced{}, err
+	}
+	blocks, err := h.splitAsBefore(req, p, func(place placer) error {
+		cursor := block.Records(0, 0)
+		for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
+			to, err := place(r.Key, -1)
+			if err != nil {
+				return err
+			}
+			to.AddRecord(&r)
+		}
+		return cursor.Err()
+	})
+	if err != nil {
+		return produced{}, err
+	}
+	defer h.giveBlocks(blocks)
+	return h.appendBlocks(ctx, p, blocks)
+}
+
+// placer returns the block for a record with a key, which may be nil, and a partition, which may be -1.
+type placer = func(key []byte, partition int32) (*log.Block, error)
+
+// appendBlocks appends the result of split.
+func (h *produceHandler) appendBlocks(ctx context.Context, p *produceOptions, blocks []*log.Block) (produced, error) {
 	var parts []bus.Append
 	count := 0
 	for partition, block := range blocks {
@@ -37,16 +75,11 @@ func (h *produceHandler) produceEnvelopes(req *transport.Request, p produceOptio
 		parts, count = append(parts, part), count+block.Count
 	}
 	if count == 0 {
-		return emptyBody()
+		return produced{}, emptyBody()
 	}
 	parsed := h.now()
-	ctx := p.context(req)
 	places, err := h.appendParts(ctx, parts)
-	if err == nil {
-		h.warnOfFormat(&p, blocks...)
-	}
-	done := produced{Appended: together(places), places: places, batch: true, count: count, parsed: parsed}
-	return h.answer(ctx, req, &p, &done, err)
+	return produced{Appended: together(places), places: places, batch: true, count: count, parsed: parsed}, err
 }
 
 func (h *produceHandler) giveBlocks(blocks []*log.Block) {
@@ -59,7 +92,9 @@ func (h *produceHandler) giveBlocks(blocks []*log.Block) {
 
 // splitAsBefore is like split. If the topic has gained partitions, a retry has to be split as the first call was. That
 // is the split of which most records are stored under the idempotency key.
-func (h *produceHandler) splitAsBefore(req *transport.Request, p *produceOptions, body []byte) ([]*log.Block, error) {
+func (h *produceHandler) splitAsBefore(
+	req *transport.Request, p *produceOptions, deal func(placer) error,
+) ([]*log.Block, error) {
 	best, most := p.topic.Partitions, 0
 	var counts []int32
 	if p.idempotencyKey != "" {
@@ -69,7 +104,7 @@ func (h *produceHandler) splitAsBefore(req *transport.Request, p *produceOptions
 		counts = append([]int32{best}, counts...)
 	}
 	for _, count := range counts {
-		stored, err := h.countStored(p.context(req), *p, body, min(count, p.topic.Partitions))
+		stored, err := h.countStored(p.context(req), *p, deal, min(count, p.topic.Partitions))
 		if err != nil {
 			return nil, err
 		}
@@ -77,14 +112,14 @@ func (h *produceHandler) splitAsBefore(req *transport.Request, p *produceOptions
 			best, most = count, stored
 		}
 	}
-	return h.split(p, body, best)
+	return h.split(p, deal, best)
 }
 
 // countStored returns how many records are stored already, if their keys choose among so many partitions.
 func (h *produceHandler) countStored(
-	ctx context.Context, p produceOptions, body []byte, hashed int32,
+	ctx context.Context, p produceOptions, deal func(placer) error, hashed int32,
 ) (records int, _ error) {
-	blocks, err := h.split(&p, body, hashed)
+	blocks, err := h.split(&p, deal, hashed)
 	defer h.giveBlocks(blocks)
 	for partition := int32(0); err == nil && partition < hashed; partition++ {
 		if block := blocks[partition]; block != nil {
@@ -100,13 +135,13 @@ func (h *produceHandler) countStored(
 
 const repartitionAdvice = howto.Repartition + " chooses the partitions by key instead"
 
-// split returns the records of envelope lines by partition, in the order of the lines. Lines with neither key nor
+// split returns the records that deal places by partition, in the order of their lines. Lines with neither key nor
 // partition go with the first line that has one. If there is none, they are in the last block, for any partition. Keys
 // choose among the first hashed partitions.
-func (h *produceHandler) split(p *produceOptions, body []byte, hashed int32) ([]*log.Block, error) {
+func (h *produceHandler) split(p *produceOptions, deal func(placer) error, hashed int32) ([]*log.Block, error) {
 	blocks := make([]*log.Block, p.topic.Partitions+1)
 	first := int32(-1) // partition of the first line that has one
-	err := p.common.Envelopes(body, func(key []byte, partition int32) (*log.Block, error) {
+	err := deal(func(key []byte, partition int32) (*log.Block, error) {
 		if p.repartition {
 			partition = -1
 		}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -72,6 +73,7 @@ type produceOptions struct {
 	timing         bool
 	async          bool // answer once the records are queued
 	everywhere     bool // answer once every node has them
+	forward        bool // never redirect the client to the leader
 	repartition    bool // ignore the partitions in envelopes
 	warnings       []string
 }
@@ -108,6 +110,9 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
+	if rows, given := req.Params.Get("rows"); given {
+		return h.produceRows(req, p, rows)
+	}
 	encoding, err := req.Params.Choice("encoding", "", "b64", "text")
 	if err != nil {
 		return err
@@ -133,8 +138,16 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 		}
 		return h.produceFile(req, p, &file)
 	}
+	if encoding == "" && !envelope && isJSON(req) {
+		if bodyErr != nil && !bytes.Contains(body, []byte("}\n")) { // the limit has cut off the objects of an agent
+			return bodyErr
+		}
+		if objects := records.AgentObjects(records.Plain(body)); objects != nil && bodyErr == nil {
+			return h.produceObjects(req, p, objects, len(body))
+		}
+	}
 	if body, err = records.Prepare(req, body, encoding); err != nil {
-		return err
+		return worse(err, bodyErr)
 	}
 	if err := h.admit(req, p.common.Repeated(body), len(body)); err != nil {
 		return worse(err, bodyErr)
@@ -227,6 +240,9 @@ func (h *produceHandler) options(req *transport.Request) (p produceOptions, err 
 	if err != nil {
 		return p, err
 	}
+	if err := h.setRules(req, &p); err != nil {
+		return p, err
+	}
 	partition, err := node.ReadPartition(h.node, req, &p.topic, func(last int64) (int64, error) {
 		return req.Params.Integer("partition", 0, last, int64(bus.AnyPartition))
 	})
@@ -275,10 +291,15 @@ func idempotencyKey(req *transport.Request) (string, error) {
 // writer returns the node for the writes of a request. Encoded records are forwarded, because a redirect would have
 // them encoded again.
 func (h *produceHandler) writer(req *transport.Request, p *produceOptions) node.Services {
-	if p.common.Encoding != nil {
+	if p.forward || p.encodes() {
 		return h.node.Forwarding
 	}
 	return h.node.Writer(req)
+}
+
+// encodes reports whether the request or its topic has a schema with which JSON is encoded.
+func (p *produceOptions) encodes() bool {
+	return p.common.Encoding != nil || p.common.Rules.Encoding() != nil
 }
 
 // create creates a topic on its first produce request.
@@ -292,14 +313,27 @@ func (h *produceHandler) create(req *transport.Request, writer node.Services, na
 
 // append appends the block and answers.
 func (h *produceHandler) append(req *transport.Request, p produceOptions, block *log.Block, batch bool) error {
-	done := produced{batch: batch, count: block.Count, parsed: h.now()}
 	ctx := p.context(req)
-	var err error
-	done.Appended, err = h.writer(req, &p).Append(ctx, p.append(block))
+	done, err := h.store(ctx, req, &p, block)
+	if done.batch = batch; !batch {
+		done.places = nil
+	}
 	if err == nil {
 		h.warnOfFormat(&p, block)
 	}
 	return h.answer(ctx, req, &p, &done, err)
+}
+
+// store appends a block that is not empty. Records whose keys come from their values go to the partitions of these keys.
+func (h *produceHandler) store(
+	ctx context.Context, req *transport.Request, p *produceOptions, block *log.Block,
+) (done produced, err error) {
+	if p.common.DerivesKeys() && p.partition == bus.AnyPartition {
+		return h.spread(ctx, req, p, block)
+	}
+	done = produced{count: block.Count, parsed: h.now()}
+	done.Appended, err = h.writer(req, p).Append(ctx, p.append(block))
+	return done, err
 }
 
 // context returns the context of the append.
@@ -320,7 +354,7 @@ func (p *produceOptions) append(block *log.Block) bus.Append {
 // produced is the result of a produce request.
 type produced struct {
 	bus.Appended
-	places []bus.Appended // of envelopes: one element per partition
+	places []bus.Appended // of records that are spread: one element per partition
 	batch  bool
 	count  int       // of records that were sent
 	parsed time.Time // when the append began
@@ -340,7 +374,7 @@ func (h *produceHandler) answer(
 		return req.SendJSON(append(appendUnsure(out, p.partition, done, "sealed"), '}'))
 	default:
 		req.Discard(out)
-		if p.common.Encoding != nil {
+		if p.encodes() {
 			return explainConflict(err)
 		}
 		return err

@@ -33,6 +33,7 @@ func (h *produceHandler) produceFile(req *transport.Request, p produceOptions, f
 // readFile adds the records of a file to an empty block, and sets the warnings. A file without records is an error.
 func (h *produceHandler) readFile(req *transport.Request, p *produceOptions, f *records.File, block *log.Block) error {
 	var undeclared, err error
+	p.common.Encoding = cmp.Or(p.common.Encoding, p.common.Rules.Encoding())
 	if p.common.Encoding == nil { // a schema has types of its own
 		h.declare(req, p.topic.Name, f, &undeclared)
 	} else if err := records.CheckRows(req, f.Bytes); err != nil {

@@ -69,6 +69,16 @@ func (h *produceHandler) encoding(req *transport.Request) (*records.Encoding, er
 	}, nil
 }
 
+// setRules makes a request obey the settings of its topic, which p has to have.
+func (h *produceHandler) setRules(req *transport.Request, p *produceOptions) error {
+	in, err := h.node.Intake(p.topic.Name)
+	if err != nil || !in.EnforceSchema && in.KeyField == "" {
+		return err
+	}
+	p.common.Rules, err = records.NewRules(req.Deadline, h.formats, p.topic.Name, in, h.admitEncoded(req), req)
+	return err
+}
+
 // admitEncoded returns a function for records.Encoding.Admit.
 func (h *produceHandler) admitEncoded(req *transport.Request) func(int) error {
 	total := 0

@@ -59,7 +59,7 @@ func New(c Config) (*transport.Server, error) {
 		profiles:  &profileHandler{on: c.Pprof},
 		cluster:   newClusterHandler(n, &c),
 		members:   &memberHandler{node: n},
-		topics:    &topicHandler{node: n, queries: c.Queries, schemas: c.Schemas, limits: c.Limits},
+		topics:    &topicHandler{node: n, queries: c.Queries, schemas: c.Schemas, limits: c.Limits, formats: library, intake: c.Intake},
 		groups:    &groupHandler{node: n, shared: shared, dead: dead, lags: lags},
 		retention: &retentionHandler{node: n, tier: c.Tier},
 		produce: &produceHandler{

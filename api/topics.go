@@ -5,10 +5,12 @@ import (
 	"context"
 
 	"leat/api/access"
+	"leat/api/intake"
 	"leat/api/node"
 	"leat/api/queries"
 	"leat/api/schemas"
 	"leat/api/transport"
+	"leat/codecs/formats"
 	"leat/codecs/registry"
 	"leat/internal/fault"
 	"leat/log"
@@ -20,6 +22,8 @@ type topicHandler struct {
 	queries *queries.Service
 	node    *node.Node
 	schemas schemas.Registry
+	formats *formats.Library
+	intake  intake.Checker
 	limits  node.Limits
 }
 
@@ -28,6 +32,7 @@ type topicAnswer struct {
 	OK         transport.OK `json:"ok"`
 	Topic      string       `json:"topic"`
 	Partitions int32        `json:"partitions"`
+	bus.Intake
 }
 
 type createdTopic struct {
@@ -45,10 +50,10 @@ func needsGroup() transport.Member {
 }
 
 func newTopic() transport.Members {
-	return transport.Members{
+	return append(transport.Members{
 		needsTopic("name"), transport.Optional("partitions", transport.Whole), transport.Optional("compact", transport.Truth),
 		transport.Optional("key_hash", transport.Text),
-	}
+	}, intakeMembers()...)
 }
 
 // create answers POST /broker/topics.
@@ -59,6 +64,9 @@ func (h *topicHandler) create(req *transport.Request, o *transport.Object) (a cr
 	}
 	partitions, err := o.Integer("partitions", 1, int64(h.limits.Partitions), int64(h.limits.DefaultPartitions))
 	if err != nil {
+		return a, err
+	}
+	if err := h.checkIntake(req, name, o); err != nil {
 		return a, err
 	}
 	ctx := req.Deadline()
@@ -84,6 +92,9 @@ func (h *topicHandler) create(req *transport.Request, o *transport.Object) (a cr
 		a.Warnings = retentionWarnings(h.node, name, bus.AnyPartition, o)
 	}
 	a.topicAnswer = topicAnswer{Topic: t.Name, Partitions: t.Partitions}
+	if err == nil {
+		a.Intake, err = h.changeIntake(req, name, o)
+	}
 	return a, err
 }
 
@@ -92,13 +103,17 @@ type grownTopicAnswer struct {
 	Warnings []string `json:"warnings"`
 }
 
-func grownTopic() transport.Members {
-	return transport.Members{transport.Required("partitions", transport.Whole, "missing_partition",
-		`Field "partitions" is required`)}
+func changedTopic() transport.Members {
+	return append(transport.Members{transport.Optional("partitions", transport.Whole)}, intakeMembers()...)
 }
 
 // update answers PATCH /broker/topics/{topic}.
 func (h *topicHandler) update(req *transport.Request, o *transport.Object) (a grownTopicAnswer, err error) {
+	if !o.HasValue("partitions") && !changesIntake(o) {
+		return a, fault.New(fault.Invalid, "missing_partition",
+			`At least one of "partitions", "enforce_schema", "key_field" and "webhook" is required`).
+			With("pointer", "/partitions")
+	}
 	t, err := h.node.LatestOf(req, access.Admin)
 	if err != nil {
 		return a, err
@@ -107,13 +122,22 @@ func (h *topicHandler) update(req *transport.Request, o *transport.Object) (a gr
 	if err != nil {
 		return a, err
 	}
+	if err := h.checkIntake(req, t.Name, o); err != nil {
+		return a, err
+	}
 	if int32(partitions) > t.Partitions && t.Source() == "" {
 		if err := h.queries.CheckTopicGrowth(req.Deadline(), req.Grants, t.Name); err != nil {
 			return a, err
 		}
 	}
-	grown, err := h.node.Writer(req).GrowTopic(req.Deadline(), t.Name, int32(partitions))
+	grown := t
+	if partitions > 0 {
+		if grown, err = h.node.Writer(req).GrowTopic(req.Deadline(), t.Name, int32(partitions)); err != nil {
+			return a, err
+		}
+	}
 	a = grownTopicAnswer{topicAnswer{Topic: grown.Name, Partitions: grown.Partitions}, []string{}}
+	a.Intake, err = h.changeIntake(req, t.Name, o)
 	if grown.Partitions > t.Partitions {
 		a.Warnings = append(a.Warnings, "new records of a key may go to another partition than the earlier ones")
 	}
@@ -153,6 +177,7 @@ type describedTopic struct {
 	TTLMs    int64       `json:"ttl_ms"`    // 0 = records are kept forever
 	MaxBytes int64       `json:"max_bytes"` // of each partition, 0 = no limit
 	TopicTiering
+	bus.Intake
 	Detail []describedPartition `json:"detail"`
 }
 
@@ -201,6 +226,9 @@ func (h *topicHandler) describe(req *transport.Request) (a describedTopic, err e
 		listedTopic: listedTopic{t.Name, t.Partitions, t.CreatedMs, t.Source(), t.Mirrored}, KeyHash: t.KeyHash.String(),
 		Cleanup: cmp.Or(policy.Cleanup, bus.CleanupDelete), TTLMs: policy.TTLMs, MaxBytes: policy.MaxBytes,
 		TopicTiering: topicTiering(tiering), Detail: []describedPartition{},
+	}
+	if a.Intake, err = h.node.Intake(t.Name); err != nil {
+		return a, err
 	}
 	leaders, all := make(map[uint64]uint64), h.node.Members()
 	for _, shard := range h.node.Shards() {

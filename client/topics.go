@@ -2,9 +2,10 @@ package client
 
 import (
 	"context"
-	"fmt"
+	"encoding/json"
 	"net/http"
 	"net/url"
+	"reflect"
 	"time"
 )
 
@@ -14,6 +15,26 @@ type Created struct {
 	Topic      string   `json:"topic"`
 	Partitions int      `json:"partitions"`
 	Warnings   []string `json:"warnings"`
+}
+
+// TopicSettings say which records a topic accepts, and how.
+type TopicSettings struct {
+	// EnforceSchema makes the topic refuse values that do not fit the subject "{topic}-value", and encode JSON with it.
+	EnforceSchema bool `json:"enforce_schema,omitzero"`
+	// KeyField is the path of the field that gives records from HTTP their key, unless they have one.
+	KeyField string `json:"key_field,omitzero"`
+	// Webhook opens POST /hooks/{topic} to a sender that signs its requests.
+	Webhook *Webhook `json:"webhook,omitzero"`
+}
+
+// Webhook describes how a sender signs its requests. With only SecretEnv, it follows Standard Webhooks.
+type Webhook struct {
+	SecretEnv []string `json:"secret_env"`         // the variables of the nodes' environment that hold the secrets
+	Signature string   `json:"signature,omitzero"` // the name of a header, and optionally a prefix
+	Signed    string   `json:"signed,omitzero"`    // the template of the signed text, such as "{time}.{body}"
+	Time      string   `json:"time,omitzero"`      // the header with the time of the request
+	ID        string   `json:"id,omitzero"`        // the header or field with its idempotency key
+	Headers   []string `json:"headers,omitempty"`  // of the request, which become record headers
 }
 
 // DeclaredColumn is a column of a table, with the name that it has in the records.
@@ -39,6 +60,7 @@ type TopicOptions struct {
 	Compact bool
 	// KeyHash is how keys choose a partition: "xxhash", "murmur2" as Kafka's client for Java, or "crc32" as librdkafka.
 	KeyHash string
+	TopicSettings
 }
 
 // CreateTopic creates a topic. Creating it again is not an error. If partitions is nil, the node chooses the number.
@@ -53,12 +75,14 @@ func (c *Client) CreateTopicWith(ctx context.Context, topic string, o TopicOptio
 		Partitions *int   `json:"partitions,omitempty"`
 		Compact    bool   `json:"compact,omitempty"`
 		KeyHash    string `json:"key_hash,omitempty"`
-	}{topic, o.Partitions, o.Compact, o.KeyHash})
+		TopicSettings
+	}{topic, o.Partitions, o.Compact, o.KeyHash, o.TopicSettings})
 }
 
-// Grown is the response to UpdateTopic.
+// Grown is the response to UpdateTopic and ChangeTopic.
 type Grown struct {
 	Answer
+	TopicSettings
 	Topic      string   `json:"topic"`
 	Partitions int      `json:"partitions"`
 	Warnings   []string `json:"warnings"`
@@ -67,17 +91,45 @@ type Grown struct {
 // UpdateTopic increases the number of partitions of a topic. New records with a key may then go to another partition
 // than earlier ones with the same key. So it fails with "has_dependents" for a compacted topic that is in use.
 func (c *Client) UpdateTopic(ctx context.Context, topic string, partitions int) (done Grown, err error) {
-	return c.updateTopic(ctx, topic, partitions, nil)
+	return c.ChangeTopic(ctx, topic, TopicChange{Partitions: &partitions})
 }
 
 // UpdateTopicWithLoss is like UpdateTopic, but also changes a compacted topic that is in use.
 func (c *Client) UpdateTopicWithLoss(ctx context.Context, topic string, partitions int) (done Grown, err error) {
-	return c.updateTopic(ctx, topic, partitions, url.Values{"allow_loss": {"1"}})
+	return c.ChangeTopic(ctx, topic, TopicChange{Partitions: &partitions, AllowLoss: true})
 }
 
-func (c *Client) updateTopic(ctx context.Context, topic string, partitions int, query url.Values) (Grown, error) {
-	return call[Grown](ctx, c, Request{Method: http.MethodPatch, Path: Path("broker", "topics", topic), Query: query,
-		Body: fmt.Appendf(nil, `{"partitions":%d}`, partitions), Repeatable: true})
+// TopicChange is a change of a topic. What is nil stays as it is, and a zero value removes a setting. See TopicSettings.
+type TopicChange struct {
+	Partitions    *int // see UpdateTopic
+	AllowLoss     bool // see UpdateTopicWithLoss
+	EnforceSchema *bool
+	KeyField      *string
+	Webhook       *Webhook
+}
+
+// ChangeTopic changes the settings of a topic, or adds partitions to it.
+func (c *Client) ChangeTopic(ctx context.Context, topic string, change TopicChange) (Grown, error) {
+	members := map[string]any{}
+	if change.Partitions != nil {
+		members["partitions"] = *change.Partitions
+	}
+	set := func(name string, value any) {
+		if v := reflect.ValueOf(value); !v.IsNil() && v.Elem().IsZero() {
+			members[name] = false
+		} else if !v.IsNil() {
+			members[name] = value
+		}
+	}
+	set("enforce_schema", change.EnforceSchema)
+	set("key_field", change.KeyField)
+	set("webhook", change.Webhook)
+	r := Request{Method: http.MethodPatch, Path: Path("broker", "topics", topic), Repeatable: true}
+	r.Body, _ = json.Marshal(members) // numbers and strings can always be encoded
+	if change.AllowLoss {
+		r.Query = url.Values{"allow_loss": {"1"}}
+	}
+	return call[Grown](ctx, c, r)
 }
 
 // Topics is the list of topics.
@@ -99,6 +151,7 @@ func (c *Client) Topics(ctx context.Context) (list Topics, err error) {
 // Topic describes a topic.
 type Topic struct {
 	Answer
+	TopicSettings
 	Topic      string      `json:"topic"`
 	Source     string      `json:"source"` // that owns the topic; "" if there is none
 	Partitions []Partition `json:"detail"`

@@ -11,6 +11,7 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/jsoncodec"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/log"
 )
 
@@ -19,13 +20,37 @@ type Encoding struct {
 	Subject      string // as the request names it
 	NamesMessage bool   // the request has chosen a message
 	Codec        *formats.Codec
-	// Admit is called as the encoded values of envelopes accumulate, with the bytes since the last call. Defaults can make
+	// Admit is called as encoded values accumulate, with the bytes since the last call. Defaults can make
 	// them much larger than the body.
 	Admit func(bytes int) error
 	// Memory is charged for the indexes of large rows.
 	Memory Memory
 
+	isEnforced                 bool  // the topic has chosen the schema, not the request
 	indexNeeded, indexReserved int64 // bytes
+	unadmitted                 int   // bytes, see Admit
+	encoded                    []byte
+}
+
+// encode returns the record for a row, and reserves memory for it. The result is valid until the next call.
+func (e *Encoding) encode(line int, row []byte) (_ []byte, err error) {
+	if err := e.reserveIndex(row); err != nil {
+		return nil, err
+	}
+	if e.encoded, err = e.append(e.encoded[:0], row); err != nil {
+		return nil, e.misfit("Line", line, err)
+	}
+	return e.encoded, e.admit(len(e.encoded))
+}
+
+// admit calls Admit once enough bytes have accumulated.
+func (e *Encoding) admit(bytes int) (err error) {
+	const admitBytes = 1 << 20
+	if e.unadmitted += bytes; e.unadmitted >= admitBytes {
+		err = e.Admit(e.unadmitted)
+		e.unadmitted = 0
+	}
+	return err
 }
 
 // append appends the record for a row.
@@ -66,6 +91,9 @@ func (e *Encoding) misfit(unit string, number int, err error) *fault.Error {
 // adviceOnUnknown returns the end of the message about a field that the schema lacks.
 func (e *Encoding) adviceOnUnknown() string {
 	const advice = "; ignore_unknown=1 leaves such fields out"
+	if e.isEnforced {
+		return advice + ", together with " + howto.Subject.For(e.Subject)
+	}
 	if e.Codec.HasSeveralMessages() && !e.NamesMessage {
 		return advice + ", and message=NAME chooses another message of the file"
 	}

@@ -33,9 +33,6 @@ type envelope struct {
 	partition            int32 // -1 = not given
 	digits               []byte
 	line                 int // from 1
-
-	encoded    []byte // takes turns with value
-	unadmitted int    // bytes, see Encoding.Admit
 }
 
 // Envelopes adds the record of every non-empty line of body to a block. place returns the block for a key, which is nil
@@ -50,7 +47,7 @@ func (c *Common) Envelopes(body []byte, place func(key []byte, partition int32) 
 		}
 		e.line = number
 		var block *log.Block
-		key, err := e.read(line, visit)
+		key, value, err := e.read(line, visit)
 		if err == nil {
 			block, err = place(key, e.partition)
 		}
@@ -61,59 +58,37 @@ func (c *Common) Envelopes(body []byte, place func(key []byte, partition int32) 
 		if err != nil {
 			return fault.As(err).With("line", number)
 		}
-		block.AddWithHeaders(e.headers, key, e.value)
+		block.AddWithHeaders(e.headers, key, value)
 	}
 	return nil
 }
 
-// read reads a line and returns the key of its record.
-func (e *envelope) read(line []byte, visit func(string, codecs.Value) error) (key []byte, err error) {
+// read reads a line and returns the key and the value of its record.
+func (e *envelope) read(line []byte, visit func(string, codecs.Value) error) (key, value []byte, err error) {
 	e.value, e.keyed, e.valued, e.exactKey, e.exactValue = e.value[:0], false, false, false, false
 	if e.key = e.key[:0]; e.key == nil {
 		e.key = []byte{} // nil is no key
 	}
 	e.headers, e.count, e.partition = slices.Clip(e.common.Headers), 0, -1
 	if err := e.members.Each(line, visit); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if !e.valued {
-		return nil, errors.New(`the field "value" is missing`)
+		return nil, nil, errors.New(`the field "value" is missing`)
 	}
-	if err := e.encode(); err != nil {
-		return nil, err
+	key, value = e.common.Key, e.value
+	if encoding := e.common.Encoding; encoding != nil && len(value) > 0 { // an empty value stays a tombstone
+		if value, err = encoding.encode(e.line, value); err != nil {
+			return nil, nil, err
+		}
 	}
-	key = e.common.Key
 	if e.keyed {
 		key = e.key
 	}
-	switch {
-	case len(key) > MaxKeyBytes:
-		return nil, fmt.Errorf("the key is longer than %d bytes", MaxKeyBytes)
-	case len(key)+len(e.headers)+len(e.value) > e.common.Limit:
-		return nil, e.common.TooLarge()
+	if len(key) > MaxKeyBytes {
+		return nil, nil, fmt.Errorf("the key is longer than %d bytes", MaxKeyBytes)
 	}
-	return key, nil
-}
-
-// encode replaces the value by its record if the request has an Encoding. An empty value stays a tombstone.
-func (e *envelope) encode() (err error) {
-	const admitBytes = 1 << 20
-	encoding := e.common.Encoding
-	if encoding == nil || len(e.value) == 0 {
-		return nil
-	}
-	if err := encoding.reserveIndex(e.value); err != nil {
-		return err
-	}
-	if e.encoded, err = encoding.append(e.encoded[:0], e.value); err != nil {
-		return encoding.misfit("Line", e.line, err)
-	}
-	e.value, e.encoded = e.encoded, e.value
-	if e.unadmitted += len(e.value); e.unadmitted >= admitBytes {
-		err = encoding.Admit(e.unadmitted)
-		e.unadmitted = 0
-	}
-	return err
+	return e.common.Apply(e.line, e.headers, key, value)
 }
 
 func (e *envelope) member(name string, v codecs.Value) (err error) {

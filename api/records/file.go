@@ -136,7 +136,7 @@ func (c *Common) File(
 	for errors.Is(err, errNoIndex) {
 		kept.drop()
 		kept = growingBlock{block: block, memory: memory}
-		if err = c.Encoding.awaitIndex(); err == nil {
+		if err = c.indexed().awaitIndex(); err == nil {
 			notes, err = c.eachOfFile(ctx, file, limit, turns, kept.add)
 		}
 	}
@@ -188,10 +188,13 @@ func (c *Common) eachOfFile(
 	if err != nil {
 		return nil, c.unreadable(ctx, in, err)
 	}
-	store := c.Lines
+	store := c.lines
 	if c.Encoding != nil {
-		store = c.Add
+		store = func(block *log.Block, line int, value []byte) error {
+			return c.Put(block, line, c.Headers, c.Key, value)
+		}
 	}
+	indexed := c.indexed()
 	var one log.Block
 	for size := 0; ; {
 		record, err := in.Next()
@@ -201,7 +204,7 @@ func (c *Common) eachOfFile(
 		case err != nil || ctx.Err() != nil:
 			return nil, c.unreadable(ctx, in, err)
 		}
-		if c.Encoding != nil && !file.IsAvro && !c.Encoding.tryIndex(record) {
+		if indexed != nil && !file.IsAvro && !indexed.tryIndex(record) {
 			return nil, errNoIndex
 		}
 		if record, err = convert(record); err != nil {
@@ -213,11 +216,19 @@ func (c *Common) eachOfFile(
 				With("limit_bytes", limit)
 		}
 		one.Reset()
-		if err := store(&one, record); err != nil {
-			return nil, fault.As(err).With("line", in.Line())
+		if err := store(&one, in.Line(), record); err != nil {
+			return nil, err
 		}
 		add(&one)
 	}
+}
+
+// indexed returns the Encoding that indexes the rows of a file, nil if there is none.
+func (c *Common) indexed() *Encoding {
+	if c.Rules != nil && c.Rules.schema != nil && (c.Encoding == nil || c.Encoding.Codec.RowType() == nil) {
+		return c.Rules.schema
+	}
+	return c.Encoding
 }
 
 // converter returns the function that makes a value of each record of a file. Without an Encoding, it only converts

@@ -69,12 +69,21 @@ type Common struct {
 	Limit   int // of key, headers and value, in bytes
 	// Encoding is nil if values are stored as they are sent. Add, Lines and Base64 ignore it.
 	Encoding *Encoding
+	Rules    *Rules // nil if the topic has none
 }
 
 // Add adds a record, unless it is over the limit.
 func (c *Common) Add(block *log.Block, value []byte) error {
 	if len(value) > c.room() {
 		return c.TooLarge()
+	}
+	return c.add(block, 1, value)
+}
+
+// add adds a record whose value is within the limit.
+func (c *Common) add(block *log.Block, line int, value []byte) error {
+	if c.Rules != nil {
+		return c.Put(block, line, c.Headers, c.Key, value)
 	}
 	block.AddWithHeaders(c.Headers, c.Key, value)
 	return nil
@@ -102,10 +111,13 @@ func (c *Common) Repeated(body []byte) int64 {
 func (c *Common) room() int { return c.Limit - len(c.Key) - len(c.Headers) }
 
 // Lines adds a record for every line of body: a line has any bytes and ends with LF or CRLF. Empty lines are skipped.
-// If a line is one JSON string, its text is stored. The error is that of the first line that is too long.
-func (c *Common) Lines(block *log.Block, body []byte) error {
+// If a line is one JSON string, its text is stored. The error is that of the first line that is refused.
+func (c *Common) Lines(block *log.Block, body []byte) error { return c.lines(block, 1, body) }
+
+// lines is Lines for a body whose first line has a number.
+func (c *Common) lines(block *log.Block, number int, body []byte) error {
 	var text []byte
-	for number := 1; len(body) > 0; number++ {
+	for ; len(body) > 0; number++ {
 		line := body
 		if end := bytes.IndexByte(body, '\n'); end >= 0 {
 			line, body = body[:end], body[end+1:]
@@ -123,7 +135,9 @@ func (c *Common) Lines(block *log.Block, body []byte) error {
 		if text, ok = jsoncodec.AppendText(text[:0], line); ok {
 			line = text
 		}
-		block.AddWithHeaders(c.Headers, c.Key, line)
+		if err := c.add(block, number, line); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -149,7 +163,9 @@ func (c *Common) Base64(block *log.Block, body []byte) error {
 			return httperror.InvalidParameter("encoding", "is b64, but line %d is not base64", number).
 				With("line", number)
 		}
-		block.AddWithHeaders(c.Headers, c.Key, value[:n])
+		if err := c.add(block, number, value[:n]); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -5,8 +5,9 @@ import (
 	"errors"
 )
 
-// The encoders of Avro and Protobuf index a row before they write it. The index of many short values is much larger
-// than their text, so a request reserves memory for the largest index that it has needed so far.
+// The encoders of Avro and Protobuf index a row before they write it, and so does the check of a JSON Schema.
+// The index of many short values is much larger than their text, so a request reserves memory for the largest index
+// that it has needed so far.
 const (
 	// indexBytesPerValue includes the spare capacity of the index.
 	indexBytesPerValue = 64
@@ -27,7 +28,7 @@ func (e *Encoding) needIndex(row []byte) (missing int64) {
 	}
 	values := bytes.Count(row, []byte{','}) + bytes.Count(row, []byte{'['}) + bytes.Count(row, []byte{'{'})
 	size := indexBytesPerValue * int64(values)
-	if size > max(smallIndex, e.indexReserved) && e.Codec.RowType() != nil {
+	if size > max(smallIndex, e.indexReserved) && (e.Codec.RowType() != nil || e.isEnforced) {
 		// Doubling limits how often a file with growing rows is read.
 		e.indexNeeded = min(max(size, 2*e.indexReserved), maxIndexReservation)
 	}

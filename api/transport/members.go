@@ -9,7 +9,8 @@ type Members []Member
 type Member struct {
 	name     string
 	kind     Kind
-	elements Members // of a list
+	elements Members // of a List or a Nested
+	orFalse  bool    // the value may also be false
 	// code and message are the error if the member is missing, null or an empty text. Without a code it is optional.
 	code, message string
 	unless        string // another member that makes this one optional
@@ -23,11 +24,15 @@ const (
 	Text Kind = iota
 	Whole
 	Truth
-	List // of objects
+	List   // of objects
+	Texts  // an array of strings
+	Nested // an object
 )
 
 func (k Kind) String() string {
-	return [...]string{"a string", "a whole number", "true or false", "an array of objects"}[k]
+	return [...]string{
+		"a string", "a whole number", "true or false", "an array of objects", "an array of strings", "an object",
+	}[k]
 }
 
 // Optional describes a member that may be missing.
@@ -38,7 +43,13 @@ func Required(name string, kind Kind, code, message string) Member {
 	return Member{name: name, kind: kind, code: code, message: message}
 }
 
-// Of returns the description of a list with the members of its elements.
+// OrFalse returns the description of a member whose value may also be false.
+func (m Member) OrFalse() Member {
+	m.orFalse = true
+	return m
+}
+
+// Of returns the description of a Nested with its members, or of a List with those of its elements.
 func (m Member) Of(elements ...Member) Member {
 	m.elements = elements
 	return m
@@ -79,9 +90,17 @@ func (m Members) required(o *Object) error {
 func (m Members) JSONSchema() map[string]any {
 	properties, required := make(map[string]any), []any{}
 	for i := range m {
-		schema := map[string]any{"type": [...]string{"string", "integer", "boolean", "array"}[m[i].kind]}
-		if m[i].kind == List {
+		schema := map[string]any{"type": [...]string{"string", "integer", "boolean", "array", "array", ""}[m[i].kind]}
+		switch m[i].kind {
+		case List:
 			schema["items"] = m[i].elements.JSONSchema()
+		case Texts:
+			schema["items"] = map[string]any{"type": "string"}
+		case Nested:
+			schema = m[i].elements.JSONSchema()
+		}
+		if m[i].orFalse {
+			schema = map[string]any{"anyOf": []any{schema, map[string]any{"type": "boolean", "enum": []any{false}}}}
 		}
 		if m[i].code == "" || m[i].unless != "" {
 			schema = map[string]any{"anyOf": []any{schema, map[string]any{"type": "null"}}}

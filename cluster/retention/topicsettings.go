@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 
 	"leat/cluster/internal/raftfault"
@@ -19,6 +20,9 @@ import (
 // accompanies the retention policy "retention/7". Every change to these settings also rewrites the policy, so the
 // policy's version covers both documents.
 const namedSuffix = "/named"
+
+// intakeSuffix is like namedSuffix, for bus.Intake.
+const intakeSuffix = "/intake"
 
 // ChangeSettings updates the settings of a topic by calling change, which may modify the current settings in place. If
 // a concurrent update intervenes, change is called again with the newer settings. If change returns an error, nothing
@@ -62,13 +66,18 @@ func (s *Storage) tryChange(
 	if err != nil {
 		return err
 	}
-	changed := bus.TopicSettings{Retention: old.Retention, Tiering: old.Tiering, Named: make(bus.NamedSettings)}
+	changed := old
+	changed.Named = make(bus.NamedSettings)
 	maps.Copy(changed.Named, old.Named)
 	if err := change(&changed); err != nil {
 		return err
 	}
-	if changed.Retention == old.Retention && changed.Tiering == old.Tiering && maps.Equal(changed.Named, old.Named) {
+	affectsAppends := !maps.Equal(changed.Named, old.Named) || !changed.Intake.Equal(old.Intake)
+	if changed.Retention == old.Retention && changed.Tiering == old.Tiering && !affectsAppends {
 		return nil
+	}
+	if t != nil && (t.Owned || t.Mirrored) && !changed.Intake.Equal(old.Intake) {
+		return bus.OwnedError(t.Name, bus.NoIntake)
 	}
 	if t != nil && t.Owned && changed.Retention.Cleanup != old.Retention.Cleanup {
 		return bus.OwnedError(t.Name, bus.AlwaysCompacted)
@@ -82,8 +91,8 @@ func (s *Storage) tryChange(
 	if version, err = writeSettings(ctx, s.config.Documents, key, changed, version); err != nil {
 		return err
 	}
-	// Wait for the change to reach all nodes, because each validates appends against the topic's Kafka-style settings.
-	if !maps.Equal(changed.Named, old.Named) {
+	// Wait for the change to reach all nodes, because each validates appends against these settings.
+	if affectsAppends {
 		s.config.Router.AwaitMetadata(ctx)
 	}
 	switch {
@@ -111,10 +120,11 @@ func writeSettings(
 	// The change is allowed on a full disk, because shortening the retention is how space is freed.
 	txn := bus.Txn{Shard: bus.MetaShard, Fence: &bus.Fence{Key: key, Version: version}, Frees: true}
 	docs := settingsDocs(settings)
+	txn.Deletes = []string{key, key + namedSuffix, key + intakeSuffix}
 	for _, d := range docs {
 		txn.Puts = append(txn.Puts, bus.Doc{Key: key + d.Key, Value: d.Value})
+		txn.Deletes = slices.DeleteFunc(txn.Deletes, func(deleted string) bool { return deleted == key+d.Key })
 	}
-	txn.Deletes = []string{key, key + namedSuffix}[len(docs):]
 	done, err := to.Transact(ctx, txn)
 	if err != nil {
 		return 0, fmt.Errorf("change %s: %w", key, err)
@@ -126,19 +136,24 @@ func writeSettings(
 }
 
 // settingsDocs encodes a topic's settings as documents. It returns none for default settings. Otherwise it returns the
-// retention policy, followed by the Kafka-style settings (Named) if there are any. The returned keys are suffixes,
-// which the caller appends to the key of the policy.
+// retention policy, followed by Named and Intake unless they are empty. The returned keys are suffixes, which the
+// caller appends to the key of the policy.
 func settingsDocs(settings bus.TopicSettings) []proposal.Put {
 	// Numbers and strings can always be encoded.
 	policy, _ := json.Marshal(policyDocument{settings.Retention, settings.Tiering})
-	named, _ := json.Marshal(settings.Named)
-	switch {
-	case len(settings.Named) > 0:
-		return []proposal.Put{{Value: policy}, {Key: namedSuffix, Value: named}}
-	case settings.Retention != bus.Retention{} || settings.Tiering != bus.Tiering{}:
-		return []proposal.Put{{Value: policy}}
+	docs := []proposal.Put{{Value: policy}}
+	if len(settings.Named) > 0 {
+		named, _ := json.Marshal(settings.Named)
+		docs = append(docs, proposal.Put{Key: namedSuffix, Value: named})
 	}
-	return nil
+	if settings.Intake != (bus.Intake{}) {
+		intake, _ := json.Marshal(settings.Intake)
+		docs = append(docs, proposal.Put{Key: intakeSuffix, Value: intake})
+	}
+	if len(docs) == 1 && settings.Retention == (bus.Retention{}) && settings.Tiering == (bus.Tiering{}) {
+		return nil
+	}
+	return docs
 }
 
 // Settings returns the settings that were set on a topic itself, without those inherited from the policy for all
@@ -163,8 +178,18 @@ func (s *Storage) NamedSettings(topic string) (bus.NamedSettings, error) {
 	return named, err
 }
 
-// readSettings returns the topic settings stored under key, and their version. The settings span two documents, so it
-// retries if they change between the two reads.
+// Intake returns a part of Settings. It is fast enough to be called for every request.
+func (s *Storage) Intake(topic string) (bus.Intake, error) {
+	t := s.shards.Topic(topic)
+	if t == nil {
+		return bus.Intake{}, raftfault.UnknownTopic(topic)
+	}
+	intake, _, err := readSettingsDoc[bus.Intake](s, retentionPrefix+strconv.FormatUint(t.ID, 10)+intakeSuffix)
+	return intake, err
+}
+
+// readSettings returns the topic settings stored under key, and their version. The settings span several documents, so
+// it retries if they change between the reads.
 func (s *Storage) readSettings(key string) (settings bus.TopicSettings, version uint64, err error) {
 	for {
 		var policy policyDocument
@@ -173,6 +198,9 @@ func (s *Storage) readSettings(key string) (settings bus.TopicSettings, version 
 		}
 		settings.Retention, settings.Tiering = policy.Retention, policy.Tiering
 		if settings.Named, _, err = readSettingsDoc[bus.NamedSettings](s, key+namedSuffix); err != nil {
+			return settings, 0, err
+		}
+		if settings.Intake, _, err = readSettingsDoc[bus.Intake](s, key+intakeSuffix); err != nil {
 			return settings, 0, err
 		}
 		if now, _ := s.shards.Meta().Store.Doc(key); now.Version == version {
@@ -190,7 +218,7 @@ func readSettingsDoc[T any](s *Storage, key string) (value T, version uint64, er
 	// The variable decoded escapes to the heap. Declaring it here spares the early return an allocation.
 	var decoded T
 	if err := json.Unmarshal(d.Value, &decoded); err != nil {
-		return value, 0, fault.New(fault.Corrupt, "corrupt", "stored metadata %q: %w", key, err)
+		return value, 0, fault.New(fault.Corrupt, "corrupt", "stored metadata %q: %w", d.Key, err)
 	}
 	return decoded, d.Version, nil
 }

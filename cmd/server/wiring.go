@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/api"
+	"leat/api/intake"
 	"leat/api/node"
 	apiqueries "leat/api/queries"
 	"leat/api/schemas"
@@ -98,11 +99,15 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	limits := c.Limits
 	limits.Drain = drainTime
 	executor, scheduler := e.newExecutor(&c, logger.With("component", "queries"))
+	settings := intake.Checker{Cluster: own.Admin}
 	definer := definitions.New(definitions.Config{
 		Queries: e.manager, Statements: executor, Topics: topicsWithSettings{own.Topics, own.Storage}, Docs: own.Documents,
 		Subjects: subjects, Formats: func(r *registry.Registry) plan.Formats { return e.newSchemaFormats(r) },
 		Sources: e.sources, MaxPartitions: int32(limits.WithDefaults().Partitions),
 		CheckKafka: kafkaSettingsCheck(limits.WithDefaults().RecordBytes, c.Tiering.To != ""),
+		CheckIntake: func(ctx context.Context, topic string, in bus.Intake, r *registry.Registry) error {
+			return settings.Check(ctx, topic, in, e.schemas.Library(r))
+		},
 	})
 	e.server, err = api.New(api.Config{
 		Node: asNode(front), Forwarding: asNode(own), Readiness: e.node, Transactions: own.Transactions,
@@ -111,6 +116,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		NodeID: name, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
 		Statements: executor, Scheduler: scheduler, Definitions: definer, Memory: e.memory, SchemaCache: e.schemas,
+		Intake:     settings,
 		Freezes:    e.node.Freezes,
 		Clock:      e.clock.Now,
 		CreateTemp: newTempFiles(c.Machine.FS, c.DataDir, own.Storage).create,

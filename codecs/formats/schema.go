@@ -10,6 +10,7 @@ import (
 	"leat/codecs/jsoncodec"
 	"leat/codecs/protocodec"
 	"leat/codecs/registry"
+	"leat/codecs/registry/metaschema"
 	"leat/internal/memory"
 )
 
@@ -25,6 +26,8 @@ type schema struct {
 	err      error // the reason why the schema cannot be used
 	// exact returns an Avro schema and its row type for codecs.FormatSpec.Exact; nil for other languages.
 	exact func() (*avrocodec.Schema, *codecs.Type)
+	// validator compiles a JSON Schema; nil for other languages.
+	validator func() (*metaschema.Validator, error)
 
 	// union is set if avro is only one branch of the registered schema, and branch is then its index.
 	union  *schema
@@ -68,6 +71,10 @@ func parseWith(compiler *protocodec.Compiler, text *registry.Schema) *schema {
 			s.bytes, s.shared = s.bytes+own, append(s.shared, imports...)
 		}
 	case registry.JSON:
+		s.bytes += 16 * int64(len(text.Text)) // with validator
+		s.validator = sync.OnceValues(func() (*metaschema.Validator, error) {
+			return metaschema.Compile(text.Text, text.Sources)
+		})
 	default:
 		s.err = fmt.Errorf("unknown schema type %q", text.Type)
 	}

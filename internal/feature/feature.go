@@ -33,6 +33,9 @@ var Seeds = Feature{Since: V09, Name: "replacements from stored rows"}
 // partitions.
 var LastingKeys = Feature{Since: V09, Name: "idempotency keys that last five minutes"}
 
+// Intake are the settings of a topic that a node of the last release would ignore, see bus.Intake.
+var Intake = Feature{Since: V09, Name: "settings enforce_schema, key_field or webhook"}
+
 // Meanings are the specs that a node of the last release refuses, or for which it computes other rows.
 var Meanings = Feature{Since: V09, Name: `running totals without a limit or "emit", percentages in quotes, ` +
 	`citext in specs, or "table": false on the right of a join`}

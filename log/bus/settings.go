@@ -6,6 +6,7 @@ import "strconv"
 type TopicSettings struct {
 	Retention Retention
 	Tiering   Tiering
+	Intake    Intake
 	// Named has the settings that clients of Kafka's protocol have set, by their names in Kafka and with the text that the
 	// client sent. For a setting that is also a field of Retention, that field is what applies.
 	Named NamedSettings

@@ -36,6 +36,7 @@ const (
 	NoWriters       OwnedRule = "nothing else may write to it. Change the table in the database, or use another topic"
 	NoDeletion      OwnedRule = "it cannot be deleted by itself. Remove its table from the source, or delete the source"
 	NoTrimming      OwnedRule = "its records cannot be deleted. Delete the rows in the database"
+	NoIntake        OwnedRule = "nothing else writes to it, and settings for producers do not apply"
 	OnePartition    OwnedRule = "it has one partition. A query can copy its records to a topic with more"
 	AlwaysCompacted OwnedRule = "its cleanup is always compact. A query can copy its records to another topic"
 )

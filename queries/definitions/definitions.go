@@ -100,6 +100,8 @@ type Config struct {
 	MaxPartitions int32 // of a topic
 	// CheckKafka checks the settings of a topic that have Kafka's names.
 	CheckKafka func(bus.TopicSettings) (warnings []string, _ error)
+	// CheckIntake checks the settings that a topic is to get. subjects has its schema.
+	CheckIntake func(ctx context.Context, topic string, in bus.Intake, subjects *registry.Registry) error
 }
 
 // Service exports and applies definitions. It is safe for concurrent use.

@@ -31,6 +31,7 @@ type topicFile struct {
 	MaxBytes    *int64 `json:"max_bytes,omitempty"`
 	DeletionsMs int64  `json:"deletions_ms,omitempty"`
 	tierFields
+	intakeFields
 	Kafka bus.NamedSettings `json:"kafka,omitempty"`
 }
 
@@ -57,7 +58,7 @@ func (s *site) topicText(name string) (string, error) {
 		Name: name, Partitions: t.Partitions, KeyHash: t.KeyHash.String(),
 		Cleanup: cmp.Or(own.Retention.Cleanup, bus.CleanupDelete), TTLMs: written(own.Retention.TTLMs),
 		MaxBytes: written(own.Retention.MaxBytes), DeletionsMs: own.Retention.DeletionsMs, Kafka: own.Named,
-		tierFields: tierFieldsOf(own.Tiering),
+		tierFields: tierFieldsOf(own.Tiering), intakeFields: intakeFieldsOf(own.Intake),
 	}), err
 }
 
@@ -128,7 +129,7 @@ func (t *topicSpec) settings(cleanup bus.Cleanup, tiering bus.Tiering) bus.Topic
 	if t.Cleanup != "" && t.Cleanup != cmp.Or(cleanup, bus.CleanupDelete) {
 		cleanup = t.Cleanup
 	}
-	own := bus.TopicSettings{Named: t.Kafka, Tiering: tiering, Retention: bus.Retention{
+	own := bus.TopicSettings{Named: t.Kafka, Tiering: tiering, Intake: t.intake(), Retention: bus.Retention{
 		TTLMs: storedBound(t.TTLMs), MaxBytes: storedBound(t.MaxBytes), Cleanup: cleanup, DeletionsMs: t.DeletionsMs,
 	}}
 	t.setTiering(&own)
@@ -138,10 +139,16 @@ func (t *topicSpec) settings(cleanup bus.Cleanup, tiering bus.Tiering) bus.Topic
 func (t *topicSpec) apply(ctx context.Context, at *site) (result change.Redefined, _ error) {
 	warnings, err := t.config.CheckKafka(t.settings("", bus.Tiering{}))
 	result.Warnings = warnings
+	if err != nil {
+		return result, fmt.Errorf(`"kafka": %w`, err)
+	}
+	if in := t.intake(); in != (bus.Intake{}) {
+		if err := t.config.CheckIntake(ctx, t.Name, in, at.subjects); err != nil {
+			return result, err
+		}
+	}
 	present, exists := at.topics.Topic(t.Name)
 	switch {
-	case err != nil:
-		return result, fmt.Errorf(`"kafka": %w`, err)
 	case !exists:
 		return result, t.create(ctx, at)
 	case present.Mirrored:

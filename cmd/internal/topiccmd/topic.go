@@ -36,15 +36,20 @@ func newTopic(s *cli.Session) *cobra.Command {
 func newTopicCreate(s *cli.Session) *cobra.Command {
 	var partitions int
 	var options client.TopicOptions
+	var settings settingFlags
 	c := &cobra.Command{
 		Use:   "create TOPIC",
 		Short: "Create a topic, unless it already exists with the same number of partitions",
 		Example: `  leat topic create events
   leat topic create clicks --partitions 4
-  leat topic create prices --compact`,
+  leat topic create prices --compact --key-field item`,
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if cmd.Flags().Changed("partitions") {
 				options.Partitions = &partitions
+			}
+			var err error
+			if options.TopicSettings, err = settings.settings(cmd); err != nil {
+				return err
 			}
 			created, err := c.CreateTopicWith(cmd.Context(), args[0], options)
 			s.Warn(created.Warnings...)
@@ -56,35 +61,46 @@ func newTopicCreate(s *cli.Session) *cobra.Command {
 	c.Flags().BoolVar(&options.Compact, "compact", false, "keep only the newest record of each key")
 	c.Flags().StringVar(&options.KeyHash, "key-hash", "",
 		"how keys choose a partition: xxhash, murmur2 or crc32, see docs/kafka.md (default: murmur2)")
+	settings.add(c)
 	return c
 }
 
 func newTopicUpdate(s *cli.Session) *cobra.Command {
 	var partitions int
 	var allowLoss bool
+	var settings settingFlags
 	c := &cobra.Command{
-		Use:   "update TOPIC --partitions N",
-		Short: "Add partitions to a topic",
-		Long: `Increase the number of partitions of a topic. You cannot decrease it. Afterwards, new records with a
-given key may go to a different partition than before. Running queries also read the new partitions.`,
-		Example: "  leat topic update flights --partitions 16",
+		Use:   "update TOPIC",
+		Short: "Add partitions to a topic, or change its settings",
+		Long: `Change the settings of a topic, or increase the number of its partitions. You cannot decrease it.
+With more partitions, new records with a given key may go to a different partition than before.
+Running queries also read the new partitions.`,
+		Example: `  leat topic update flights --partitions 16
+  leat topic update flights --key-field carrier`,
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			if partitions < 1 {
-				return cli.Usagef("%q needs --partitions, from 1 on", cmd.CommandPath())
+			change, err := settings.change(cmd)
+			if err != nil {
+				return err
 			}
-			update := c.UpdateTopic
-			if allowLoss {
-				update = c.UpdateTopicWithLoss
+			if cmd.Flags().Changed("partitions") || change == (client.TopicChange{}) {
+				if partitions < 1 {
+					return cli.Usagef("%q needs --partitions, from 1 on, or --enforce-schema, --key-field or --webhook",
+						cmd.CommandPath())
+				}
+				change.Partitions = &partitions
 			}
-			done, err := update(cmd.Context(), args[0], partitions)
+			change.AllowLoss = allowLoss
+			done, err := c.ChangeTopic(cmd.Context(), args[0], change)
 			for _, warning := range done.Warnings {
 				fmt.Fprintf(s.Err, "leat: %s\n", howto.Commands(warning))
 			}
 			return s.PrintResponse(done.JSON(), err,
-				output.Line("topic %s has %s", args[0], output.Plural(done.Partitions, "partition")))
+				output.Line("topic %s has %s%s", args[0], output.Plural(done.Partitions, "partition"),
+					settingLines(args[0], done.TopicSettings)))
 		}),
 	}
 	c.Flags().IntVar(&partitions, "partitions", 0, "new number of partitions")
+	settings.add(c)
 	cli.AllowLossFlag(c.Flags(), &allowLoss)
 	return c
 }
@@ -131,6 +147,9 @@ func newTopicDescribe(s *cli.Session) *cobra.Command {
 			return s.PrintResponse(topic.JSON(), err, func(w io.Writer) error {
 				if topic.Source != "" {
 					fmt.Fprintf(w, "%s belongs to source %s\n\n", topic.Topic, topic.Source)
+				}
+				if lines := settingLines(topic.Topic, topic.TopicSettings); lines != "" {
+					fmt.Fprintf(w, "topic %s%s\n\n", topic.Topic, lines)
 				}
 				return g.Write(w)
 			})

@@ -1,4 +1,4 @@
-// Package metaschema checks JSON Schemas against the schemas that define JSON Schema.
+// Package metaschema checks JSON Schemas against the schemas that define JSON Schema, and values against JSON Schemas.
 package metaschema
 
 import (
