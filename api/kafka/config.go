@@ -12,6 +12,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/gate"
+	"leat/codecs"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -155,7 +156,8 @@ type Config struct {
 	TLS        *tls.Config // nil = connections are not encrypted
 	Address    string      // HOST:PORT that clients are told
 	Limits     Limits
-	Dependents Dependents // nil = topics have none
+	Dependents Dependents       // nil = topics have none
+	Enforcers  codecs.Enforcers // nil = no topic enforces a schema
 	Seed       access.SeedSource
 	AutoCreate bool             // asking for a topic that does not exist creates it, if the client allows it
 	HasStore   bool             // the node has an object store for old records

@@ -162,12 +162,19 @@ func (r *call) store(ctx context.Context, b *pending, producer *bus.Producer) er
 	if err != nil {
 		return err
 	}
-	rules.packed = r.server.config.Node.KeepsPacked(b.topic, b.partition)
+	schema, err := r.enforcer(ctx, b.topic)
+	if err != nil {
+		return err
+	}
+	rules.packed = schema == nil && r.server.config.Node.KeepsPacked(b.topic, b.partition)
 	var block log.Block
 	batch, err := r.acceptBatch(ctx, &block, b.records, rules)
 	defer r.requestMemory.Give(batch.HeldBytes)
 	if err != nil {
 		return refuse(batchCode(err), "%v", err)
+	}
+	if err := r.checkValues(ctx, schema, &block); err != nil {
+		return err
 	}
 	a := bus.Append{Topic: b.topic, Partition: b.partition, Block: block, Packed: batch.Packed, Producer: producer}
 	a.Everywhere = rules.everywhere && b.acks == allReplicas

@@ -2,11 +2,14 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"leat/codecs"
 	"leat/codecs/recordbatch"
+	"leat/internal/fault"
 	"leat/log"
 )
 
@@ -74,6 +77,48 @@ func (p produceRules) checkTimestamps(block *log.Block, nowMs int64) error {
 			return refuse(kerr.InvalidTimestamp.Code,
 				"Record %d has the timestamp %d, which is further from the node's time %d than the topic allows",
 				record.Offset, ms, nowMs)
+		}
+	}
+	return nil
+}
+
+// enforcer returns the schema that a topic enforces, nil if there is none.
+func (r *call) enforcer(ctx context.Context, topic string) (codecs.Enforcer, error) {
+	if r.server.config.Enforcers == nil {
+		return nil, nil
+	}
+	schema, err := r.server.config.Enforcers.Enforcer(ctx, topic)
+	if kind := fault.KindOf(err); kind == fault.NotFound || kind == fault.Unprocessable {
+		return nil, refuse(kerr.InvalidRecord.Code, "%v", err)
+	}
+	return schema, err
+}
+
+// checkValues returns an error if a record of a block that is not packed does not fit a schema, which may be nil.
+func (r *call) checkValues(ctx context.Context, schema codecs.Enforcer, block *log.Block) error {
+	if schema == nil {
+		return nil
+	}
+	// A check holds one parsed value at a time, which may take many times its bytes.
+	const expansion = 16
+	largest, records := 0, block.Records(0, 0)
+	for _, _, value, ok := records.NextValue(); ok; _, _, value, ok = records.NextValue() {
+		largest = max(largest, len(value))
+	}
+	held := expansion * int64(largest)
+	if !r.requestMemory.Take(held) {
+		return r.requestMemory.Budget.Refuse("this batch")
+	}
+	defer r.requestMemory.Give(held)
+	records = block.Records(0, 0)
+	for record, ok := records.Next(); ok; record, ok = records.Next() {
+		err := schema.Check(ctx, record.Key, record.Value)
+		if misfit, is := errors.AsType[*codecs.MemberError](err); is {
+			return refuse(kerr.InvalidRecord.Code, "Record %d does not fit the schema %q: %.1000s", record.Offset,
+				schema.Subject(), misfit.Error())
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -78,7 +78,7 @@ func (e *runningNode) newKafka(c *Settings, logger *slog.Logger) *kafka.Server {
 		Node: asKafkaNode(e.node.Forwarding, e.node.Leaders), Gate: e.server.Gate(), TLS: tls, Address: c.Kafka.Address,
 		AutoCreate: c.AutoCreate, Logger: logger.With("component", "kafka"),
 		Seed: e.node.Forwarding.Admin.ScramSeed, Clock: e.clock.Now, HasStore: c.Tiering.To != "",
-		Dependents: queries.ServiceOf(e.manager),
+		Dependents: queries.ServiceOf(e.manager), Enforcers: e.enforcers,
 		Limits: kafka.Limits{
 			RequestBytes: c.Limits.BodyBytes + framing, RecordBytes: c.Limits.RecordBytes, Partitions: c.Limits.Partitions,
 			DefaultPartitions: c.Limits.DefaultPartitions, Drain: drainTime, ConsumerSession: c.Kafka.Session,

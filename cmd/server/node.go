@@ -17,6 +17,7 @@ import (
 	"leat/cluster/backup"
 	"leat/cluster/membership"
 	"leat/cmd/config"
+	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/recordbatch"
 	"leat/internal/memory"
@@ -41,17 +42,18 @@ const (
 
 // runningNode is a complete node: the replicated log, the queries and the HTTP server.
 type runningNode struct {
-	URL      string
-	node     *cluster.Node
-	clock    bus.Clock // the node's time
-	unpacker *log.Unpacker
-	schemas  *formats.Cache
-	manager  *manage.Manager
-	sources  *source.Manager
-	crashes  *crashLog
-	server   *transport.Server
-	listener net.Listener
-	logger   *slog.Logger
+	URL       string
+	node      *cluster.Node
+	clock     bus.Clock // the node's time
+	unpacker  *log.Unpacker
+	schemas   *formats.Cache
+	enforcers codecs.Enforcers
+	manager   *manage.Manager
+	sources   *source.Manager
+	crashes   *crashLog
+	server    *transport.Server
+	listener  net.Listener
+	logger    *slog.Logger
 
 	process Process
 	memory  *memory.Budget

@@ -6,6 +6,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/registry"
+	"leat/internal/fault"
 	"leat/queries/sink/topic"
 	"leat/queries/stored/catalogue"
 )
@@ -31,6 +32,24 @@ func (f *schemaFormats) Source(ctx context.Context, spec codecs.FormatSpec) (cod
 // Sink returns the format in which rows are written.
 func (f *schemaFormats) Sink(ctx context.Context, spec codecs.FormatSpec, row *codecs.Type) (codecs.RowFormat, error) {
 	return f.all.Within(spec.SchemasOf).Sink(ctx, spec, row)
+}
+
+var _ codecs.Enforcers = (*schemaFormats)(nil)
+
+// Enforcer needs no limit on the schemas, because the caller may write to the topic.
+func (f *schemaFormats) Enforcer(ctx context.Context, topic string) (codecs.Enforcer, error) {
+	in, err := f.node.node.Forwarding.Storage.Intake(topic)
+	if fault.KindOf(err) == fault.NotFound { // the write reports it
+		return nil, nil
+	}
+	if err != nil || !in.EnforceSchema {
+		return nil, err
+	}
+	e, err := f.all.Enforcer(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	return e, nil
 }
 
 var _ catalogue.DeletionWarner = (*schemaFormats)(nil)

@@ -69,7 +69,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	name := cmp.Or(c.NodeID, "1") // a lone node needs no --node-id
 	subjects := registry.New(own.Documents, registry.Limits{Memory: e.memory.Pool(memory.Caches)})
 	e.schemas = formats.NewCache(e.memory.Pool(memory.Caches))
-	c.outside.Schemas = subjects
+	c.outside.Schemas, e.enforcers = subjects, e.newSchemaFormats(subjects)
 	spaces := kv.New(e.node.Documents, e.node.Admin, c.Limits.WithDefaults().KV())
 	e.crashes = openCrashLog(c.DataDir, c.Machine, logger)
 	e.wireLocalStores(c, logger.With("component", "queries"))
@@ -185,7 +185,7 @@ func (e *runningNode) newExecutor(c *Settings, logger *slog.Logger) (*statements
 	})
 	return statements.New(statements.Config{
 		Queries: e.manager, Log: statementLog{own.Topics, own.Documents, e.node.Locks}, Sources: e.sources,
-		Records: own.Storage, Scheduler: scheduler, Clock: e.clock.Now, Logger: logger,
+		Records: own.Storage, Enforcers: e.enforcers, Scheduler: scheduler, Clock: e.clock.Now, Logger: logger,
 		Limits: statements.Limits{RecordBytes: c.Limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
 	}), scheduler
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/loss"
 	"leat/internal/memory"
@@ -29,7 +30,8 @@ type Config struct {
 	Queries   *manage.Manager
 	Log       tablewrite.Log
 	Records   Records
-	Sources   Sources // nil if there are none
+	Sources   Sources          // nil if there are none
+	Enforcers codecs.Enforcers // nil if no topic enforces a schema
 	Limits    Limits
 	Scheduler *workload.Scheduler // nil = one without a limit on memory
 	Clock     func() time.Time    // the node's time, for now(); nil = time.Now

@@ -166,7 +166,7 @@ func (e *execution) writable(ctx context.Context, name sql.Name) (*sqltable.Defi
 }
 
 // Compute implements tablewrite.Statement.
-func (w *writer) Compute(_ context.Context, a *tablewrite.Attempt) error {
+func (w *writer) Compute(ctx context.Context, a *tablewrite.Attempt) error {
 	w.held.release()
 	w.attempt = attempt{
 		records: a, seen: map[string]bool{}, oldKeys: map[string]string{},
@@ -176,6 +176,9 @@ func (w *writer) Compute(_ context.Context, a *tablewrite.Attempt) error {
 	defer func() { w.to = client }()
 	w.to = heldNotices{client, &w.notices}
 	if err := w.collect(w); err != nil {
+		return err
+	}
+	if err := w.checkSchema(ctx); err != nil {
 		return err
 	}
 	return w.offerReturned(client)

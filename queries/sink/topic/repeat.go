@@ -17,7 +17,7 @@ import (
 // repeat appends the recorded batch again.
 func (t *writer) repeat(ctx context.Context) error {
 	t.encoder.KeepSchema(t.saved.End)
-	end, err := t.collect(t.saved.From, t.saved.End, 0)
+	end, err := t.collect(ctx, t.saved.From, t.saved.End, 0, nil)
 	if err != nil {
 		return err
 	}

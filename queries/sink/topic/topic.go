@@ -251,13 +251,17 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 	if err := t.followTopic(ctx); err != nil {
 		return err
 	}
+	schema, err := t.findEnforcer(ctx)
+	if err != nil {
+		return err
+	}
 	from, rows, bytes := t.Next(), log.Offset(2*sink.BatchRows), 2*sink.BatchBytes
-	if t.copies = t.encoder.IsPlain() && t.hasNear() && !t.IsElsewhere() && from >= t.View.Before; t.copies {
+	if t.copies = schema == nil && t.encoder.IsPlain() && t.hasNear() && !t.IsElsewhere() && from >= t.View.Before; t.copies {
 		rows, bytes = copiedRows, copiedBytes
 		to = t.gather(ctx, to)
 		t.busy = true
 	}
-	end, err := t.collect(from, min(to, from+rows), bytes)
+	end, err := t.collect(ctx, from, min(to, from+rows), bytes, schema)
 	if err != nil {
 		return err
 	}
@@ -317,11 +321,17 @@ func (t *writer) save(ctx context.Context, from log.Offset) error {
 }
 
 // collect fills the blocks with the rows of a range. It stops after maxBytes bytes, if that is not 0, and returns the
-// offset after the last row.
-func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err error) {
+// offset after the last row. schema may be nil.
+func (t *writer) collect(
+	ctx context.Context, from, to log.Offset, maxBytes int, schema codecs.Enforcer,
+) (end log.Offset, err error) {
 	t.emptyBlocks()
 	room := 4 * maxBytes // a computed key or an encoded record may be much larger than its row
-	return t.encoder.Read(from, to, maxBytes, func(r *records.Row) bool {
+	var failed error
+	end, err = t.encoder.Read(from, to, maxBytes, func(r *records.Row) bool {
+		if failed = enforce(ctx, schema, r); failed != nil {
+			return false
+		}
 		// Unless the sink may pass a refused row, that row is a batch of its own.
 		waits := t.OnRefusal != sink.DeadLetter && (t.refused != nil || r.Err != nil && r.Offset > from)
 		if maxBytes > 0 && (room <= 0 || waits || len(t.refused) == sink.MaxLetters) {
@@ -330,6 +340,7 @@ func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err
 		room -= t.add(r)
 		return true
 	})
+	return end, cmp.Or(err, failed)
 }
 
 // emptyBlocks starts a new batch. It reuses the memory of the last batch, which has been appended, unless that is much

@@ -38,6 +38,7 @@ const (
 	UntranslatableCharacter               = "22P05"
 	NotNullViolation                      = "23502"
 	UniqueViolation                       = "23505"
+	CheckViolation                        = "23514"
 	ActiveSQLTransaction                  = "25001"
 	ReadOnlySQLTransaction                = "25006"
 	NoActiveSQLTransaction                = "25P01"
