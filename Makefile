@@ -270,7 +270,7 @@ migrations:
 # (Java, Maven, Node.js or Python) is skipped with the reason.
 .PHONY: test-clients
 test-clients: ## test the clients and tools of Kafka and Postgres (downloads them)
-	LEAT_KAFKA_CLIENTS=1 $(GO) test ./tests/protocols -run 'KafkaClient|SQLClient' -count=1 -timeout 15m -v
+	LEAT_KAFKA_CLIENTS=1 $(GO) test ./tests/protocols -run 'KafkaClient|SQLClient|HTTPClient' -count=1 -timeout 15m -v
 
 # Runs Kafka's clients, the other tests of Kafka's protocol, and those of franz-go.
 .PHONY: kafka

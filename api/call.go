@@ -6,17 +6,19 @@ import (
 
 	"leat/api/schemas"
 	"leat/api/transport"
+	"leat/internal/fault"
 )
 
 // call is what a route does, with the types of its body and its answer. The OpenAPI document is made from them.
 type call struct {
 	handle transport.Handler
-	body   any          // a value of the type of a JSON body; []byte: any bytes; nil: none
-	answer reflect.Type // of a JSON answer; nil: none
-	types  string       // media types of other answers, separated by spaces
-	status string       // of an answer besides 200, "" = none
-	bare   bool         // the body may be left out
-	empty  string       // when the status is 204, "" = never
+	refuse func(*transport.Request, *fault.Error) error // see transport.Route.Refuse
+	body   any                                          // a value of the type of a JSON body; []byte: any bytes; nil: none
+	answer reflect.Type                                 // of a JSON answer; nil: none
+	types  string                                       // media types of other answers, separated by spaces
+	status string                                       // of an answer besides 200, "" = none
+	bare   bool                                         // the body may be left out
+	empty  string                                       // when the status is 204, "" = never
 }
 
 // answers returns the call of a handler whose result is the answer.

@@ -19,7 +19,7 @@ import (
 func TestHTTPDocExamples(t *testing.T) {
 	t.Parallel()
 	pages := []string{"http", "http/topics", "http/consume", "http/kv", "http/queries", "http/sql", "http/one-time",
-		"http/cluster"}
+		"http/cluster", "http/telemetry"}
 	docExamples(t, pages, 25, func(r *route) bool { // the tests of tests/commands run the page about definitions
 		return !schemas.Owns(r.path) && !aboutSources(r) && r.path != "/definitions"
 	})
@@ -59,7 +59,11 @@ func docExamples(t *testing.T, pages []string, atLeast int, about func(*route) b
 		if !about(&r) {
 			continue
 		}
-		if r.call.body != nil && !answered[r.method+" "+r.path] {
+		example := r.path
+		if _, isExport := r.call.body.(otlpRequest); isExport { // the six differ only in their topics
+			example = "/otlp/:prefix/v1/logs"
+		}
+		if r.call.body != nil && !answered[r.method+" "+example] {
 			t.Errorf("%s have no example of %s", pages, r.name())
 		}
 		name := transport.Pattern(r.path)

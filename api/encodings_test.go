@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"compress/zlib"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -135,7 +136,9 @@ func TestFilesThatAreNoLines(t *testing.T) {
 		s.wantError(status, code, "POST", path, body, form)
 		s.want(200, "", "POST", path, body, "Content-Type: application/octet-stream")
 		if status == 400 {
-			s.wantError(status, code, "POST", path, body, "Content-Type: application/json")
+			if !json.Valid([]byte(body)) { // otherwise it is the body of an agent
+				s.wantError(status, code, "POST", path, body, "Content-Type: application/json")
+			}
 			s.want(200, "", "POST", path+"&encoding=text", body, form)
 		}
 	}

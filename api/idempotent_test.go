@@ -19,7 +19,8 @@ func TestUnsafeRoutes(t *testing.T) {
 			got = append(got, r.path)
 		}
 	}
-	want := []string{"/transactions/abort", "/sql", "/queries/:query/restart", "/sources/:source/copy"}
+	want := []string{"/v1/logs", "/v1/traces", "/v1/metrics", "/otlp/:prefix/v1/logs", "/otlp/:prefix/v1/traces",
+		"/otlp/:prefix/v1/metrics", "/transactions/abort", "/sql", "/queries/:query/restart", "/sources/:source/copy"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -83,6 +83,9 @@ func operation(r *route, types jsonschema.Types) schema {
 	if schemas.Owns(r.path) {
 		main, refused = schemas.ContentType, reflect.TypeFor[schemas.Refusal]()
 	}
+	if _, is := r.call.body.(otlpRequest); is {
+		refused = reflect.TypeFor[otlpStatus]()
+	}
 	if r.call.answer != nil {
 		content[main] = schema{"schema": types.Of(r.call.answer)}
 	}
@@ -119,6 +122,11 @@ func operation(r *route, types jsonschema.Types) schema {
 			transport.TypeBytes:   schema{},
 			"multipart/form-data": schema{"schema": schema{"type": "object", "properties": schema{"file": files}}},
 		}}
+	case otlpRequest:
+		op["requestBody"] = schema{"required": true, "content": schema{
+			transport.TypeJSON: schema{"schema": schema{"type": "object"}}, typeProtobuf: schema{},
+		}}
+		responses["default"].(schema)["content"].(schema)[typeProtobuf] = schema{}
 	case transport.Members:
 		op["requestBody"] = jsonBody(body.JSONSchema())
 	default:

@@ -98,7 +98,7 @@ func servedRoutes(table []route, c *Config, n *node.Node) []transport.Route {
 			r.call.handle = markingStale(n, r.call.handle)
 		}
 		routes[i] = transport.Route{Method: r.method, Path: r.path, Scope: r.scope, Params: r.params, Handle: r.handler()}
-		routes[i].Diskless, routes[i].HasEffects = isDiskless(r.path), r.hasEffects()
+		routes[i].Diskless, routes[i].HasEffects, routes[i].Refuse = isDiskless(r.path), r.hasEffects(), r.call.refuse
 		if r.path == "/" {
 			routes[i].Browser = web.page
 		}

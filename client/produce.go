@@ -27,7 +27,9 @@ type ProduceOptions struct {
 	Subject       string
 	Message       string // of a Protobuf schema; "" = the first
 	IgnoreUnknown bool   // leave out the fields that the schema of Subject lacks
-	Text          bool   // the lines are meant as they are, so the node does not warn if they look like CSV with a header
+	// Rows is the path of the array of objects in a body that is one JSON object. Its elements are then the records.
+	Rows string
+	Text bool // the lines are meant as they are, so the node does not warn if they look like CSV with a header
 }
 
 // Produced is the result of a produce request.
@@ -91,7 +93,7 @@ func (c *Client) produce(ctx context.Context, path string, body []byte, o Produc
 		q.Set("key", string(o.Key))
 	}
 	for name, value := range map[string]string{
-		"idempotency_key": o.IdempotencyKey, "mode": o.Mode, "subject": o.Subject, "message": o.Message,
+		"idempotency_key": o.IdempotencyKey, "mode": o.Mode, "subject": o.Subject, "message": o.Message, "rows": o.Rows,
 	} {
 		if value != "" {
 			q.Set(name, value)

@@ -38,6 +38,7 @@ func testConcurrentSettings(t *testing.T) {
 	for i, n := range g.nodes {
 		running.Go(func() {
 			own := bus.TopicSettings{Retention: bus.Retention{TTLMs: bus.NoBound}, Named: bus.NamedSettings{"by": strconv.Itoa(i)}}
+			own.Intake = bus.Intake{EnforceSchema: true, KeyField: "id", Webhook: &bus.Webhook{SecretEnv: []string{"S"}}}
 			if _, err := n.Forwarding().CreateTopicWith(ctx, "t", 2, bus.Murmur2, own); err == nil {
 				created <- own
 			} else if fault.KindOf(err) != fault.Conflict {

@@ -1,6 +1,10 @@
 package records
 
-import "leat/log"
+import (
+	"slices"
+
+	"leat/log"
+)
 
 // Memory is the memory of a request. *transport.Request implements it.
 type Memory interface {
@@ -9,6 +13,28 @@ type Memory interface {
 	// ReserveSpare does not wait. It reserves nothing and returns false if memory is short.
 	ReserveSpare(bytes int64) bool
 	ReleaseSpare(bytes int64)
+}
+
+// Collect fills an empty block with the records that read passes to add, which may take far more than the estimated
+// bytes. If the node has no memory to spare for them, Collect waits for it and calls read again, as Common.File does.
+func Collect(block *log.Block, estimate int, memory Memory, read func(add func(record *log.Block)) error) error {
+	if err := memory.Reserve(int64(min(estimate, smallFile))); err != nil {
+		return err
+	}
+	kept := growingBlock{block: block, memory: memory}
+	if estimate > smallFile && memory.ReserveSpare(int64(estimate)) {
+		block.Bytes, kept.reserved = make([]byte, 0, estimate), int64(estimate)
+	} else {
+		block.Bytes = slices.Grow(block.Bytes, min(estimate, smallFile))
+	}
+	if err := read(kept.add); err != nil || !kept.dropped {
+		return err
+	}
+	if err := memory.Reserve(int64(kept.size)); err != nil {
+		return err
+	}
+	*block = log.Block{Bytes: make([]byte, 0, kept.size)}
+	return read(block.Append)
 }
 
 // growingBlock collects records of unknown size in a block. Beyond smallFile, it reserves spare memory for them.

@@ -39,7 +39,7 @@ func FindObjects(body []byte, rows codecs.Path) (*Objects, error) {
 // AgentObjects returns the objects of a body with the content type of JSON, or nil if its lines are the records. That is
 // so for NDJSON, and for any body that has something other than objects.
 func AgentObjects(body []byte) *Objects {
-	if HasObjectPerLine(body) {
+	if hasObjectPerLine(body) {
 		return nil
 	}
 	if o, err := FindObjects(body, codecs.Path{}); err == nil && o.sharesLines {
@@ -48,9 +48,9 @@ func AgentObjects(body []byte) *Objects {
 	return nil
 }
 
-// HasObjectPerLine reports whether a body is certainly NDJSON, if it is JSON at all: each line is in braces, and no
+// hasObjectPerLine reports whether a body is certainly NDJSON, if it is JSON at all: each line is in braces, and no
 // object begins directly after another. It is much faster than parsing.
-func HasObjectPerLine(body []byte) bool {
+func hasObjectPerLine(body []byte) bool {
 	for line := range bytes.Lines(body) {
 		if line = bytes.TrimSpace(line); len(line) == 0 {
 			continue

@@ -27,6 +27,8 @@ type Route struct {
 	Handle Handler
 	// Browser, if not nil, replaces Handle for requests that accept HTML. They need no token.
 	Browser Handler
+	// Refuse, if not nil, replaces the status and the body of an error response.
+	Refuse func(*Request, *fault.Error) error
 	// Diskless is true if the handler never waits for the disk. Other routes are refused while it hangs.
 	Diskless bool
 	// HasEffects is true for a GET route that changes something. A link on another site must not call it.
@@ -89,6 +91,9 @@ func (s *Server) handler(route Route) fiber.Handler {
 		err := r.run(&route)
 		if err != nil {
 			s.fail(h.Context(), err)
+		}
+		if err != nil && route.Refuse != nil {
+			_ = route.Refuse(r, httperror.Classify(err)) // otherwise the first response stays
 		}
 		r.audit(&route, err)
 		answered(h.Context().Response.StatusCode())

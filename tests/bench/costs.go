@@ -180,14 +180,10 @@ func (e *engineBench) encodingCost(format string, schema client.Definition) erro
 		encoded = append(base64.StdEncoding.AppendEncode(encoded, r.Value), '\n')
 	}
 	posting := func(name string, body []byte, o client.ProduceOptions) contestant {
-		return contestant{name, func() (outcome, error) {
-			return e.unitsPerCoreSecond(calls*perCall, func() (err error) {
-				for i := 0; err == nil && i < calls; i++ {
-					_, err = node.ProduceLines(e.ctx, topic, body, o)
-				}
-				return err
-			})
-		}}
+		return e.repeating(name, calls, perCall, func() error {
+			_, err := node.ProduceLines(e.ctx, topic, body, o)
+			return err
+		})
 	}
 	all, err := alternate(passes*e.rounds, posting("JSON", lines, withSubject),
 		posting(format, encoded, client.ProduceOptions{Base64: true}))

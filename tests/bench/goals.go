@@ -13,6 +13,8 @@ func goalOf(group string) string {
 		"cores":                "0.85 of the gain of independent queries, and at most 0.1 of the work serial",
 		"costs-join":           "at most 2.5 times for pairs on arrival, and 4.5 times for a spilled join",
 		"costs-encoding":       "at most 3 times",
+		"costs-enforced":       "at most 1.1 times",
+		"costs-spans":          "at most 2 times",
 		"costs-followers":      "at most 3 times",
 		"distance-30":          "a P50 of at most 1.25 round trips, except with 400 connections",
 		"live":                 "a window adds at most 4 times a backlog; 64 partitions take 1.5 times one, at twice the P50",

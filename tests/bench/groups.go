@@ -28,6 +28,8 @@ func (b *bench) groups() []group {
 		{"job-cluster", c.jobOnThreeNodes},
 		{"costs-join", e.onNewNode((*engineBench).joinCosts)},
 		{"costs-encoding", e.onNewNode((*engineBench).encodingCosts)},
+		{"costs-enforced", e.onNewNode((*engineBench).enforcedCosts)},
+		{"costs-spans", e.onNewNode((*engineBench).spanCosts)},
 		{"costs-followers", e.onNewNode((*engineBench).followerCosts)},
 		{"live", e.liveTraffic},
 		{"wide", e.wideRecords},

@@ -143,6 +143,9 @@ func TestRefusedDefinitions(t *testing.T) {
 		{"topics/raw.json", `{"key_hash": "crc32"}`, "cannot be changed", false},
 		{"topics/raw.json", `{"ttl": 1}`, `unknown field "ttl"`, false},
 		{"topics/raw.json", `{"ttl_ms": 60000, "kafka": {"typo": "1"}}`, "it is not known", false},
+		{"topics/raw.json", `{"ttl_ms": 60000, "enforce_schema": true}`, `needs the subject "raw-value"`, false},
+		{"topics/raw.json", `{"ttl_ms": 60000, "key_field": "a..b"}`, `has to be a path`, false},
+		{"topics/raw.json", `{"ttl_ms": 60000, "webhook": {"secret": "x"}}`, `unknown field "secret"`, false},
 		{"subjects/s.json", `{"versions": [{"schema": "{"}]}`, `version 1 of subject "s"`, false},
 		{"topics/raw.json", `{"ttl_ms": 59000}`, "for a shorter time", true},
 		{"topics/raw.json", `{"ttl_ms": 60000, "cleanup": "compact"}`, "be compacted", true},
@@ -159,6 +162,23 @@ func TestRefusedDefinitions(t *testing.T) {
 	d.write("other/package.json", "{}", "nested/queries/q.json", perHour)
 	d.want(1, "none of the files has a definition", "diff", "DIR/other", "--prune")
 	d.want(1, "its query dropped", "diff", "DIR", "--prune")
+}
+
+func TestTopicSettingsInFiles(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	d.write("topics/raw.json", `{"enforce_schema": true, "key_field": "id"}`,
+		"subjects/raw-value.json", `{"versions": [{"schemaType": "JSON", "schema": "{\"required\": [\"id\"]}"}]}`)
+	d.want(0, "applied 2", "apply", "DIR")
+	d.want(0, "it enforces the schema raw-value\nits key is the field id\n", "topic", "describe", "raw")
+	d.want(0, "no changes", "diff", "DIR")
+	d.want(0, "", "export", "DIR/copy")
+	if text := d.files("copy")["topics/raw.json"]; !strings.Contains(text, "\"enforce_schema\": true,\n  \"key_field\": \"id\"\n") {
+		t.Errorf("the export has %s", text)
+	}
+	d.write("copy/topics/raw.json", `{"key_field": false, "webhook": false}`)
+	d.want(0, "applied 1", "apply", "DIR/copy")
+	d.want(0, "topic raw has 1 partition\nits key is the field n\n", "topic", "update", "raw", "--key-field", "n")
 }
 
 // TestApplyAwaitsDependents checks that apply reports the failed rebuild of a dependent view that has no file. The

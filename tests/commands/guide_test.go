@@ -51,6 +51,17 @@ func TestReadmeAndGuide(t *testing.T) {
 	}
 }
 
+// TestGuideToTelemetry follows that page on an empty node.
+func TestGuideToTelemetry(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	w := workspaceOf(t, start(t, t.TempDir()))
+	if _, commands := w.follow(t, readPage(t, "guide/telemetry.md"), nil); commands < 4 {
+		t.Errorf("the page has only %d commands", commands)
+	}
+	w.awaitHealthyQueries(t)
+}
+
 // startReceiver serves a webhook on localhost. The channel gets the body of the first request.
 func startReceiver(t *testing.T) (address string, firstBody <-chan string) {
 	bodies := make(chan string, 1)
@@ -71,7 +82,7 @@ func startReceiver(t *testing.T) (address string, firstBody <-chan string) {
 // TestGuideIsShort checks that each page of the guide can be read in five minutes, and begins with an example.
 func TestGuideIsShort(t *testing.T) {
 	t.Parallel()
-	for _, name := range guidePages {
+	for _, name := range append([]string{"telemetry"}, guidePages...) {
 		page := readPage(t, "guide/"+name+".md")
 		if words := len(strings.Fields(page)); words > 900 {
 			t.Errorf("%s has %d words: move the exceptions to the reference", name, words)

@@ -200,6 +200,8 @@ var harmless = []string{
 	"POST /queries", "POST /sources", "POST /cluster/members", "leat bench produce", "leat cluster members add",
 	"leat produce", "leat query create", "leat schema register", "leat source create", "leat topic create",
 	"leat serve", "leat demo",
+	"POST /v1/logs", "POST /v1/traces", "POST /v1/metrics",
+	"POST /otlp/p/v1/logs", "POST /otlp/p/v1/traces", "POST /otlp/p/v1/metrics",
 	// They write only the output file that the user names.
 	"leat consume", "leat man", "leat query results", "leat query run", "leat query test", "leat query view", "leat sql",
 	// They record what a consumer or a producer says about its own work.

@@ -34,7 +34,7 @@ func pathValues(schemaID string) *strings.Replacer {
 	return strings.NewReplacer("{topic}", "flights", "{group}", "billing", "{partition}", "0", "{namespace}", "app",
 		"{key}", "UA", "{query}", "delays", "{subject}", "crews-value", "{version}", "latest", "{id}", schemaID,
 		"{code}", "unknown_topic", "{node}", "nobody", "{source}", "shop", "{connection}", "shop",
-		"{profile}", "heap")
+		"{profile}", "heap", "{prefix}", "shop")
 }
 
 func routeTrials() []routeTrial {
@@ -84,6 +84,12 @@ no JSON
 		{request: "POST /broker/topics/spread/produce", body: "in turn", has: `"partition":1`},
 		{request: "POST /broker/topics/spread/produce", body: "in turn", has: `"partition":0`},
 		{request: "DELETE /broker/topics/spread"},
+		{request: "POST /v1/logs", body: "{}", status: http.StatusUnsupportedMediaType},
+		{request: "POST /v1/traces", body: "{}", status: http.StatusUnsupportedMediaType},
+		{request: "POST /v1/metrics", body: "{}", status: http.StatusUnsupportedMediaType},
+		{request: "POST /otlp/{prefix}/v1/logs", body: "{}", status: http.StatusUnsupportedMediaType},
+		{request: "POST /otlp/{prefix}/v1/traces", body: "{}", status: http.StatusUnsupportedMediaType},
+		{request: "POST /otlp/{prefix}/v1/metrics", body: "{}", status: http.StatusUnsupportedMediaType},
 		{request: "GET /broker/topics", has: "flights"},
 		{request: "GET /broker/topics/{topic}", has: `"next_offset":6`},
 		{request: "GET /broker/topics/{topic}/columns", has: `"columns":[]`},
