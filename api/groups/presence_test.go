@@ -3,9 +3,11 @@ package groups
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/querytest/fakebus"
 )
 
@@ -48,4 +50,38 @@ func TestGiveAdmitsNoMember(t *testing.T) {
 	if _, _, known, err := g.present(3, m.presence()); known || err != nil {
 		t.Errorf("is a member: %t, %v", known, err)
 	}
+}
+
+// TestOnlyRecentPresencesNeedNoRenewal also checks that a call which has kept committed records in its presence is not
+// overtaken by them.
+func TestOnlyRecentPresencesNeedNoRenewal(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		node := &committedNode{fakeLetters: fakeLetters{Bus: fakebus.New()}}
+		g := New(node, func(uint64) error { return nil })
+		m := Member{Group: "g", Name: "a", Timeout: 16 * time.Second}
+		if err := g.enter(t.Context(), 3, &m, map[int32]log.Offset{0: 1}, true); err != nil {
+			t.Fatal(err)
+		}
+		for i, wantWrite := range []bool{false, false, true, false} {
+			time.Sleep(400 * time.Millisecond)
+			before, _ := node.Doc(3, m.presence())
+			_, err := g.Give(t.Context(), &m, &Assignment{home: 3}, nil)
+			if after, _ := node.Doc(3, m.presence()); err != nil || after.Version != before.Version != wantWrite {
+				t.Errorf("call %d: versions %d and %d, %v", i, before.Version, after.Version, err)
+			}
+			m.Waiting = true
+		}
+	})
+}
+
+// committedNode has committed offset 0 in all partitions, and its documents have an expiry.
+type committedNode struct{ fakeLetters }
+
+func (*committedNode) Committed(bus.GroupOffset) (log.Offset, bool, error) { return 0, true, nil }
+
+func (n *committedNode) Doc(shard uint64, key string) (bus.Doc, error) {
+	d, err := n.Bus.Doc(shard, key)
+	d.ExpiresMs = d.UpdatedMs + d.TTLMs // as in a cluster
+	return d, err
 }
