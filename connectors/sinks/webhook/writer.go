@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxBatchWait = time.Second // the maximum time that a row waits for a full request
+	maxBatchWait = time.Second // the least time between two requests that are not full
 	// If so many rows in a row are refused, the receiver is more likely at fault than they are.
 	maxRefusedInARow = 10
 )
@@ -31,8 +31,9 @@ type writer struct {
 	to        *options
 	buf       []byte
 	body      []byte
-	rows      []row // of the batch
-	inARow    int   // see remote.Progress.InARow, which follows it with the next batch
+	partial   time.Time // when the last request that was not full became due
+	rows      []row     // of the batch
+	inARow    int       // see remote.Progress.InARow, which follows it with the next batch
 }
 
 type row struct {
@@ -97,9 +98,10 @@ func (t *writer) Write(ctx context.Context, to log.Offset) (err error) {
 	return t.deliver(ctx)
 }
 
-// awaitFull waits up to maxBatchWait until the log has the rows or the bytes for a full request, and returns its end.
+// awaitFull waits until the log has the rows or the bytes for a full request, and returns its end. It waits only until
+// maxBatchWait after the last request that was not full, so a row after a quiet second is sent at once.
 func (t *writer) awaitFull(ctx context.Context, to log.Offset) (_ log.Offset, err error) {
-	waited := t.Clock.After(maxBatchWait)
+	waited := t.Clock.After(min(maxBatchWait, max(0, maxBatchWait-t.Clock.Now().Sub(t.partial))))
 	measured, size := t.Saved.End, 0
 	measure := func(_ log.Offset, values, _ [][]byte) {
 		for _, value := range values {
@@ -118,7 +120,7 @@ func (t *writer) awaitFull(ctx context.Context, to log.Offset) (_ log.Offset, er
 		select {
 		case <-grown:
 		case <-waited:
-			late = true
+			late, t.partial = true, t.Clock.Now()
 		case <-ctx.Done():
 			return 0, context.Cause(ctx)
 		}
