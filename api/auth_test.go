@@ -130,7 +130,7 @@ func TestQueryTouches(t *testing.T) {
 		s.want(201, "", "POST", "/queries", spec, root)
 		for _, call := range []string{
 			"GET ", "GET /results", "GET /results?follow=1", "GET /late", "GET /dead-letters", "GET /plan", "GET /view?key=k",
-			"POST /pause", "POST /resume", "POST /restart", "DELETE ",
+			"POST /pause", "POST /resume", "POST /retry", "POST /restart", "DELETE ",
 		} {
 			method, path, _ := strings.Cut(call, " ")
 			a := s.do(method, "/queries/"+name+path, http.NoBody, asker)

@@ -256,6 +256,10 @@ func (f *fakeQueries) Resume(_ context.Context, name string) error {
 	return f.alter(name, func(q *fakeQuery) { q.paused = false })
 }
 
+func (f *fakeQueries) Retry(_ context.Context, name string) (change.Retried, error) {
+	return change.Retried{}, f.alter(name, func(*fakeQuery) {})
+}
+
 func (f *fakeQueries) ResumeWarnings(string) spec.Warnings { return nil }
 
 func (f *fakeQueries) Restart(_ context.Context, name string) error {

@@ -36,7 +36,7 @@ func (r *route) isIdempotent(keyed bool) bool {
 		"/broker/topics", "/broker/retention", "/broker/delete-before",
 		"/broker/commit", "/broker/ack", "/broker/nack", "/broker/extend", "/broker/retry",
 		"/kv/:namespace/*", "/definitions",
-		"/queries", "/queries/:query/pause", "/queries/:query/resume",
+		"/queries", "/queries/:query/pause", "/queries/:query/resume", "/queries/:query/retry",
 		"/sources", "/sources/:source/pause", "/sources/:source/resume":
 		return true
 	}

@@ -9,7 +9,7 @@ import (
 func TestQueryLifecycle(t *testing.T) {
 	t.Parallel()
 	s := serve(t, nil)
-	for _, verb := range []string{"pause", "resume", "restart"} {
+	for _, verb := range []string{"pause", "resume", "retry", "restart"} {
 		s.wantError(404, "unknown_query", "POST", "/queries/q/"+verb, "")
 		s.wantError(405, "method_not_allowed", "GET", "/queries/q/"+verb, "")
 	}

@@ -304,6 +304,19 @@ func (q Queries) Resume(ctx context.Context, name string) (Answer, error) {
 	return q.act(ctx, name, "resume")
 }
 
+// RetriedRows describes the dead letters of a query at a retry.
+type RetriedRows struct {
+	Answer
+	Retried     int64    `json:"retried"`     // rows that the sink has refused, and gets again
+	Unprocessed int64    `json:"unprocessed"` // input records that are dead letters, and are not fed back
+	Warnings    []string `json:"warnings"`
+}
+
+// Retry makes the sink of a query write the rows that its target has refused once more. It does not wait for that.
+func (q Queries) Retry(ctx context.Context, name string) (RetriedRows, error) {
+	return call[RetriedRows](ctx, q.client, Request{Method: http.MethodPost, Path: Path("queries", name, "retry")})
+}
+
 // Restart restarts a query from the beginning, with empty state and results. It fails with "rows_lost" if
 // records are gone, or if a sink would get rows twice; see AllowingLoss.
 func (q Queries) Restart(ctx context.Context, name string) (Answer, error) {

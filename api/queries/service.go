@@ -75,6 +75,8 @@ type Changes interface {
 	Pause(ctx context.Context, name string) error
 	Resume(ctx context.Context, name string) error
 	Restart(ctx context.Context, name string) error
+	// Retry makes the sink write the rows that its target has refused once more.
+	Retry(ctx context.Context, name string) (change.Retried, error)
 	// ResumeWarnings returns a warning if Resume would leave a failed query as it is.
 	ResumeWarnings(name string) spec.Warnings
 	// RestartWarnings returns a warning for each sink that would lose keys for good if the query were restarted now.

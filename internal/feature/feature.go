@@ -20,6 +20,9 @@ var WebhookTimeout = Feature{Since: V09, Name: "option timeout for webhooks"}
 // the refusal of a replacement, and the option live_from.
 var Changes = Feature{Since: V09, Name: "live_from or differences between versions"}
 
+// SinkRetries are the requests to send the rows that a sink has refused once more.
+var SinkRetries = Feature{Since: V09, Name: "retries of refused rows"}
+
 // Revisions are the steps that bring a query of an earlier release up to date.
 var Revisions = Feature{Since: V09, Name: "revisions of queries"}
 

@@ -71,6 +71,9 @@ type Config struct {
 	// Superseded means that a later version will write all of its rows to the target and sweep it. A target that takes
 	// whole rounds skips those that are left, because they may be the reason for that version.
 	Superseded bool
+	Retries    Retries
+	// RetryOf is set if the log has the staged rows of a retry. It is the ID of the version whose sink has refused them.
+	RetryOf string
 
 	omitted *Omitted // shared by a pump and its writer; nil without a pump
 }

@@ -94,24 +94,29 @@ func CloseLetters(ctx context.Context, docs bus.Documents, shard uint64, id stri
 	return nil
 }
 
-// AddLetter adds a refused row to a block for the dead-letter log. Like other rows that the query has made, it has no
-// partition and offset.
-func (c *Config) AddLetter(letters *log.Block, route, value []byte, reason string) {
+// The headers of a dead letter have the rest of the refused record, for a retry.
+var rowKeyHeader, rowHeadersHeader = []byte("leat-row-key"), []byte("leat-row-headers")
+
+// AddLetter adds a refused record of the results to a block for the dead-letter log. Like other rows that the query has
+// made, it has no partition and offset.
+func (c *Config) AddLetter(letters *log.Block, row *log.Record, reason string) {
 	topic := "" // a query over constants has none
 	if len(c.Sources) > 0 {
 		topic = c.Sources[0]
 	}
-	letter, err := json.Marshal(output.Reject{Topic: topic, Operator: c.Sink.Kind, Reason: reason, Value: value})
+	letter, err := json.Marshal(output.Reject{Topic: topic, Operator: c.Sink.Kind, Reason: reason, Value: row.Value})
 	if err == nil { // strings and bytes can always be encoded
-		letters.Add(route, letter)
+		headers := log.Headers(nil).Append(rowKeyHeader, row.Key).Append(rowHeadersHeader, row.Headers)
+		letters.AddWithHeaders(headers, output.Route(row.Key), letter)
 	}
 }
 
 // AddLetterOf is AddLetter for a row that it reads from the log.
 func (c *Config) AddLetterOf(letters *log.Block, row Skip) error {
 	var buf []byte
-	_, err := c.Scan(row.Offset, row.Offset+1, 0, &buf, nil, func(_ log.Offset, values, keys [][]byte) {
-		c.AddLetter(letters, output.Route(keys[0]), values[0], row.Reason)
+	var headers []log.Headers
+	_, err := c.Scan(row.Offset, row.Offset+1, 0, &buf, &headers, func(_ log.Offset, values, keys [][]byte) {
+		c.AddLetter(letters, &log.Record{Key: keys[0], Value: values[0], Headers: headers[0]}, row.Reason)
 	})
 	return err
 }

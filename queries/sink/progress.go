@@ -106,6 +106,7 @@ func ProgressKey(id string, of output.Log) string { return bus.ProgressPrefix + 
 func Keys(id string) []string {
 	return []string{
 		ProgressKey(id, output.Results), ProgressKey(id, output.Late), ProgressKey(id, output.Dead), lettersKey(id),
+		retryKey(id), ProgressKey(id+RetrySuffix, output.Results),
 	}
 }
 

@@ -69,6 +69,9 @@ func (p *Pump) Run(ctx context.Context) (err error) {
 	if err := p.writer.Open(ctx); err != nil {
 		return err
 	}
+	if p.config.Retries.Staged {
+		return p.yieldIfDue(ctx)
+	}
 	if err := p.openSweep(ctx); err != nil {
 		return err
 	}
@@ -100,6 +103,9 @@ func (p *Pump) Run(ctx context.Context) (err error) {
 			}
 			p.progressed = true
 			p.config.Healthy()
+			if err := p.yieldIfDue(ctx); err != nil {
+				return err
+			}
 			continue
 		}
 		if err := p.writer.Rest(ctx); err != nil {
@@ -108,6 +114,9 @@ func (p *Pump) Run(ctx context.Context) (err error) {
 		p.config.Healthy()
 		if p.writer.Next() >= p.config.End {
 			return nil
+		}
+		if err := p.yieldIfDue(ctx); err != nil {
+			return err
 		}
 		if err := p.wait(ctx); err != nil {
 			return err
@@ -123,7 +132,7 @@ func (p *Pump) wait(ctx context.Context) error {
 	return p.await(ctx, grown)
 }
 
-// await waits for the events, one after the other. It returns sooner if a sweep or a verification may be due.
+// await waits for the events, one after the other. It returns sooner if a sweep, a retry or a verification is due.
 func (p *Pump) await(ctx context.Context, events ...<-chan struct{}) error {
 	var again, verify <-chan time.Time
 	if p.sweeps {
@@ -137,6 +146,8 @@ func (p *Pump) await(ctx context.Context, events ...<-chan struct{}) error {
 		select {
 		case <-event:
 		case <-again:
+			return nil
+		case <-p.config.Retries.Changed:
 			return nil
 		case <-verify:
 			return w.Verify(ctx)

@@ -49,6 +49,9 @@ func (p *Pump) copyRounds(ctx context.Context, w RoundWriter) error {
 		case wrote:
 			p.progressed = true
 			p.config.Healthy()
+			if err := p.yieldIfDue(ctx); err != nil {
+				return err
+			}
 			continue
 		}
 		if p.config.ends() { // a rebuild has replaced the version, so a round that it has begun never ends
@@ -63,6 +66,9 @@ func (p *Pump) copyRounds(ctx context.Context, w RoundWriter) error {
 		p.config.Healthy()
 		if p.config.ends() {
 			return nil
+		}
+		if err := p.yieldIfDue(ctx); err != nil {
+			return err
 		}
 		if err := p.waitForRound(ctx, changed); err != nil {
 			return err

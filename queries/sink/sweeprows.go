@@ -276,18 +276,7 @@ func (s *Sweep) read(
 	var r SweptRow
 	end, err = output.ScanHeaders(s.logs, l.Topic, from, min(l.To, from+BatchRows), BatchBytes, &s.buf, &headers,
 		func(first log.Offset, values, logKeys [][]byte) {
-			keys := l.keys
-			if l.version.Sink.KeptKey == KeyInIdentity {
-				translator, _ := keys.(KeyTranslator)
-				keys = identityKeys{logKeys, translator}
-			} else if keys == nil {
-				keys = groupKeys(logKeys)
-			}
-			if l.version.Sink.KeysNeedDetails() {
-				keys.Decode(WithDetails(values, headers))
-			} else {
-				keys.Decode(values)
-			}
+			keys := l.decode(values, logKeys, headers)
 			l.fields.decode(values)
 			for i, value := range values {
 				at := first + log.Offset(i)
@@ -304,6 +293,23 @@ func (s *Sweep) read(
 		err = ErrShort(l.Topic, end, l.To)
 	}
 	return end, err
+}
+
+// decode returns the keys that some records have in the target.
+func (l *sweptLog) decode(values, logKeys [][]byte, headers []log.Headers) RowKeys {
+	keys := l.keys
+	if l.version.Sink.KeptKey == KeyInIdentity {
+		translator, _ := keys.(KeyTranslator)
+		keys = identityKeys{logKeys, translator}
+	} else if keys == nil {
+		keys = groupKeys(logKeys)
+	}
+	if l.version.Sink.KeysNeedDetails() {
+		keys.Decode(WithDetails(values, headers))
+	} else {
+		keys.Decode(values)
+	}
+	return keys
 }
 
 // EachStale calls take with the stale keys, like Each.

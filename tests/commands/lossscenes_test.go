@@ -211,6 +211,7 @@ var harmless = []string{
 	// They change a setting, or stop and continue. A stopped topic of a source skips records only with allow_loss.
 	"PUT /config", "DELETE /config", "PUT /config/s", "DELETE /config/s", "PUT /mode", "DELETE /mode", "PUT /mode/s",
 	"DELETE /mode/s", "leat schema config", "POST /queries/q/pause", "POST /queries/q/resume", "POST /sources/s/pause",
+	"POST /queries/q/retry", "leat query retry",
 	"POST /sources/s/resume", "leat query pause", "leat query resume", "leat source pause", "leat source resume",
 	// The protocol defines AlterConfigs as setting the whole retention, and Leat has no ACLs to delete.
 	"KAFKA AlterConfigs", "KAFKA DeleteACLs",

@@ -174,6 +174,7 @@ func queryTrials() []routeTrial {
 		{request: "GET /queries/{query}/open", has: "United"},
 		{request: "GET /queries/{query}/late", has: `"offset":3`},
 		{request: "GET /queries/{query}/dead-letters", has: `"offset":4`},
+		{request: "POST /queries/{query}/retry", has: `"retried":0,"unprocessed":1`},
 		{request: "POST /queries/{query}/resume", own: true},
 	}
 }

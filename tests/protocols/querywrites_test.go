@@ -140,6 +140,7 @@ func TestStoredQueriesThatATokenCannotCreate(t *testing.T) {
 		{"POST /queries/shop.q/restart", "", lacksScope},
 		{"POST /queries/shop.q/pause", "", `"ok":true`},
 		{"POST /queries/shop.q/resume", "", lacksScope},
+		{"POST /queries/shop.q/retry", "", lacksScope},
 		{"DELETE /queries/shop.q", "", `"ok":true`},
 		{"POST /queries", pricesSpec("hr.q", ""), resent},
 		{"PUT /queries/hr.q?state=keep", pricesSpec("hr.q", `,"filter":"id > 0"`), lacksScope},

@@ -170,6 +170,38 @@ func TestKafkaSinkStopsOnError(t *testing.T) {
 	})
 }
 
+// TestKafkaSinkRetry cuts the power after a retry has been asked for. The refused row still arrives, and only once.
+func TestKafkaSinkRetry(t *testing.T) {
+	testKafkaPair(t, 1, func(t *testing.T, p kafkaPair) {
+		p.kafka.CreateTopic("out", 1)
+		p.setTopicConfig("out", "max.message.bytes", "1000")
+		simquery.Create(p.Cluster, "q", copyToKafka("")+withErrorTopic)
+		want := []string{`{"id":0}`}
+		p.produce(want...)
+		for round := range 6 {
+			p.setTopicConfig("out", "max.message.bytes", "1000")
+			sim.Kill(p.Nodes()...) // the sink reads the limit again
+			p.StartAll()
+			large := p.rowOfSize(2000)
+			p.produce(large)
+			p.awaitSink("q", "skips", func(s sinkStatus) bool { return s.Skipped == round+1 })
+			p.setTopicConfig("out", "max.message.bytes", "10000")
+			n := p.Nodes()[0]
+			p.setLinks(n, simnet.Link{Delay: kafkaHop})
+			expectAnswer(t, p.Admin.Retry("POST", "/queries/q/retry", ""), 200, `{"ok":true,"retried":1,"unprocessed":0}`)
+			time.Sleep(time.Duration(6*round) * kafkaHop)
+			sim.CutPower(n)
+			p.setLinks(n, simnet.Link{})
+			p.StartAll()
+			want = append(want, large)
+			testenv.Eventually(t, "the row has arrived", func() bool { return len(p.committed("out")) >= len(want) })
+		}
+		p.produce(`{"id":1}`)
+		p.awaitWritten("q", len(want)+1)
+		p.expectValues("out", append(want, `{"id":1}`))
+	})
+}
+
 // TestKafkaSinkOutage: the query starts and runs while Kafka and its registry are down, and the sink says why it waits.
 func TestKafkaSinkOutage(t *testing.T) {
 	for _, delivery := range []string{"exactly_once", "at_least_once"} {

@@ -359,7 +359,7 @@ func newQueryPlan(s *cli.Session) *cobra.Command {
 	return c
 }
 
-// newQueryActions returns the commands that pause, resume, restart and delete a query.
+// newQueryActions returns the commands that pause, resume, restart, delete and retry a query.
 func newQueryActions(s *cli.Session) []*cobra.Command {
 	var commands []*cobra.Command
 	var node string
@@ -403,7 +403,21 @@ func newQueryActions(s *cli.Session) []*cobra.Command {
 			nodeFlag(commands[len(commands)-1], &node, "the node with the least load")
 		}
 	}
-	return commands
+	return append(commands, newQueryRetry(s))
+}
+
+func newQueryRetry(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:     "retry NAME",
+		Short:   "Send the rows that the sink of a query has refused once more",
+		Example: "  leat query retry delays_by_day",
+		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			done, err := c.Queries().Retry(cmd.Context(), args[0])
+			s.Warn(done.Warnings...)
+			return s.PrintResponse(done.JSON(), err,
+				output.Line("query %s sends %s again", args[0], output.Plural(int(done.Retried), "row")))
+		}),
+	}
 }
 
 // resumedOutcome returns the text that "leat query resume" prints about the query's state. A query that is "failed"

@@ -34,10 +34,14 @@ type progress struct {
 	sink.Lineage
 	filesColumns
 	filesRun
+
+	yielded *progress // that of the results as it was loaded, in the writer of a retry
 }
 
 // hasFiles reports whether a batch has been recorded.
-func (p *progress) hasFiles() bool { return p.End > 0 || p.Sweep != nil }
+func (p *progress) hasFiles() bool {
+	return p.End > 0 || p.Sweep != nil || p.yielded != nil && p.yielded.hasFiles()
+}
 
 // writer writes rows to files.
 //
@@ -100,6 +104,9 @@ func (t *writer) Open(ctx context.Context) (err error) {
 }
 
 func (t *writer) loadProgress() error {
+	if t.RetryOf != "" {
+		return t.loadRetry()
+	}
 	doc, first, err := t.LoadDoc()
 	if err != nil {
 		return err
@@ -126,6 +133,9 @@ func errStore(err error) error { return fault.New(fault.Unavailable, "not_ready"
 
 // record stores the progress. After an error the writer is not used again.
 func (t *writer) record(ctx context.Context) error {
+	if t.RetryOf != "" {
+		return t.recordRetry(ctx)
+	}
 	if err := t.SaveDoc(ctx, t.OwnTxn(), sink.ProgressKey(t.ID, t.Sink.Log), &t.version, &t.saved); err != nil {
 		return fmt.Errorf("write the progress of a sink: %w", err)
 	}

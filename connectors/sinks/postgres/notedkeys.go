@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -64,7 +65,7 @@ func (k *tableKeys) Key(row int) ([]byte, error) {
 
 // owner returns the name of the sink in leat_keys, and run that of its present run.
 func (t *tableWriter) owner() string { return t.Sink.Name + "/" + t.Owner }
-func (t *tableWriter) run() string   { return t.ID + t.Saved.Run }
+func (t *tableWriter) run() string   { return cmp.Or(t.retriedRun, t.ID+t.Saved.Run) }
 
 // openKeys creates leat_keys if the sink notes its keys. If it may not create or change that table, it does without.
 func (t *tableWriter) openKeys(ctx context.Context) error {

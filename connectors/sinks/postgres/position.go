@@ -11,7 +11,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/sink"
+	"leat/queries/sink/remote"
 )
 
 const (
@@ -48,6 +50,9 @@ func (t *tableWriter) Open(ctx context.Context) error {
 	if err == nil && (!found || t.Saved.Run == "" || restored) {
 		err = t.Save(ctx, t.Saved, log.Block{})
 	}
+	if err == nil && t.RetryOf != "" {
+		err = t.followResults()
+	}
 	if err != nil {
 		return err
 	}
@@ -74,6 +79,18 @@ func (t *tableWriter) Open(ctx context.Context) error {
 		return err
 	}
 	return t.openMigration(ctx)
+}
+
+// followResults makes the writer of a retry treat rows like the writer of the results: it clears the same columns, and
+// notes keys under the same run, because a sweep deletes those of other runs.
+func (t *tableWriter) followResults() error {
+	doc, err := t.LoadRetried()
+	if err != nil {
+		return err
+	}
+	results, err := bus.DecodeDoc[remote.Progress](doc)
+	t.Saved.Members, t.retriedRun = results.Members, t.RetryOf+results.Run
+	return err
 }
 
 // loadPosition reads the position, or adds it. first is the oldest offset of the log, which may be after the position
@@ -175,7 +192,7 @@ func (t *tableWriter) bury(ctx context.Context, rows []refusedRow, end log.Offse
 		}
 		next.Skipped, next.LastSkip = next.Skipped+1, &r.Skip
 		if r.Row != "" {
-			t.AddLetter(&letters, r.Route, []byte(r.Row), r.Reason)
+			t.AddLetter(&letters, &log.Record{Key: r.Route, Value: []byte(r.Row)}, r.Reason)
 			continue
 		}
 		if err := t.AddLetterOf(&letters, r.Skip); err != nil {

@@ -101,6 +101,8 @@ type tableWriter struct {
 	// those of a source are. Their values are no reason to look at the table again.
 	inUTC map[string]bool
 	noted *tableKeys // nil if the sink does not note its keys in leat_keys
+	// retriedRun is the run of the results if the writer writes the rows of a retry.
+	retriedRun string
 	// migration is nil unless the tables of the query have changed since the last round.
 	migration *migration
 }

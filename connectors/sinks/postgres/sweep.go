@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/log"
+	"leat/operators"
 	"leat/queries/output"
 	"leat/queries/sink"
 )
@@ -265,7 +266,8 @@ func (s *tableSweep) report(row *tableRow) error {
 	s.skipped++
 	s.lastSkip = sink.NewSkip(s.table.at, errors.New("a row of an earlier run cannot be deleted: "+row.reason))
 	if s.letters.Count < maxSweepLetters {
-		s.table.AddLetter(&s.letters, output.AppendRoute(nil, -1), row.value, s.lastSkip.Reason)
+		withdrawal := append(output.AppendRoute(nil, -1), operators.WithdrawnKey)
+		s.table.AddLetter(&s.letters, &log.Record{Key: withdrawal, Value: row.value}, s.lastSkip.Reason)
 	}
 	return s.table.Refuse(*s.lastSkip)
 }

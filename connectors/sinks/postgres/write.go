@@ -91,7 +91,8 @@ func wasAltered(err error, described bool) bool {
 // newBatch returns a batch of the held rows in refused, followed by the rows that are not omitted. rows must not be
 // empty, but the batch may be. An attempt to write the batch leaves its outcome in the rows.
 func (t *tableWriter) newBatch(refused []refusedRow, rows []tableRow) *tableBatch {
-	b := &tableBatch{end: rows[len(rows)-1].offset + 1, holds: t.OnRefusal != sink.Stop}
+	// A retry holds no row, because later results may replace it unnoticed.
+	b := &tableBatch{end: rows[len(rows)-1].offset + 1, holds: t.OnRefusal != sink.Stop && t.RetryOf == ""}
 	for _, r := range refused {
 		if r.Held {
 			b.rows = append(b.rows, &tableRow{

@@ -139,7 +139,7 @@ func (s *Service) Restart(ctx context.Context, name string) error {
 		e.Handover, t.Frees = nil, true // the new version begins without state
 		e.Discarded = s.catalogue.KeepForSweep(t, q.WithEntry(e), slices.Concat(q.Discarded, q.WithEarlier()))
 		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted, e.Truncated = nil, nil, "", nil, true, nil
-		e.RebuiltAt = 0
+		e.RebuiltAt, e.RetryBefore = 0, 0
 		e.ForgetEdits()
 		if err := s.compiler.refreshDependencies(authz.Unrestricted(ctx), q, &e.Version); err != nil {
 			return true, err

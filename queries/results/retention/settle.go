@@ -9,6 +9,7 @@ import (
 
 	"leat/internal/feature"
 	"leat/log/bus"
+	"leat/queries/sink"
 	"leat/queries/stored/catalogue"
 	"leat/queries/stored/checkpoint"
 )
@@ -48,6 +49,9 @@ func (t *Trimmer) ifUnused(v, next *catalogue.Query) (*catalogue.Settled, error)
 		return nil, err
 	}
 	if inUse, err := t.isUsedByDifference(v, next); inUse || err != nil {
+		return nil, err
+	}
+	if staged, err := sink.HasStaged(t.Topics, v.ID); staged || err != nil {
 		return nil, err
 	}
 	for i := range v.Sinks {

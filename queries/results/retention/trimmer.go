@@ -196,6 +196,9 @@ func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
 	if awaits, err := results.AwaitsDifference(t.Docs, q, oldest.ID); awaits {
 		return err
 	}
+	if staged, err := sink.HasStaged(t.Topics, oldest.ID); staged || err != nil {
+		return err
+	}
 	differing, isGone, err := t.trimmedDifference(oldest)
 	if err != nil || !isGone {
 		return err

@@ -108,7 +108,7 @@ func (s *Sweeper) Versions(ctx context.Context) (current sink.Version, earlier [
 		return current, nil, fault.New(fault.Conflict, "fenced", "query %q has been changed", q.Name)
 	}
 	for _, v := range q.Unswept() {
-		one, err := s.version(ctx, v)
+		one, err := s.Version(ctx, v)
 		if err == nil {
 			one.From, err = s.endOfHistory(ctx, v, q)
 		}
@@ -117,7 +117,7 @@ func (s *Sweeper) Versions(ctx context.Context) (current sink.Version, earlier [
 		}
 		earlier = append(earlier, one)
 	}
-	current, err = s.version(ctx, q)
+	current, err = s.Version(ctx, q)
 	current.Edited = q.EditedKeys
 	return current, earlier, err
 }
@@ -137,12 +137,12 @@ func (s *Sweeper) Predecessor(ctx context.Context, of *catalogue.Query) (*sink.V
 	if all[at-1].AppendingSink() != nil {
 		return nil, nil
 	}
-	v, err := s.version(ctx, all[at-1])
+	v, err := s.Version(ctx, all[at-1])
 	return &v, err
 }
 
-// version returns the ranges of the logs that hold the remaining results of a version.
-func (s *Sweeper) version(ctx context.Context, q *catalogue.Query) (sink.Version, error) {
+// Version returns the ranges of the logs that hold the remaining results of a version.
+func (s *Sweeper) Version(ctx context.Context, q *catalogue.Query) (sink.Version, error) {
 	v := sink.Version{ID: q.ID, Shard: q.Shard, Sink: *q.KeyedSink(), Reshaped: q.Reshaped, Rekeyed: q.RekeyedSinks()}
 	if err := s.Topics.Barrier(ctx, q.Shard); err != nil {
 		return v, fmt.Errorf("wait for the log to catch up: %w", err)

@@ -201,6 +201,13 @@ func (t *writer) begin(ctx context.Context, at *sink.Beginning) error {
 	if t.saved.TopicID == topic.ID && t.saved.Partitions > 0 { // the positions depend on the partitions of the rows
 		next.Partitions = t.saved.Partitions
 	}
+	if t.RetryOf != "" { // a key has to keep its partition, although the topic may have grown
+		results, _, err := sink.LoadProgress(t.Docs, t.Spaces, t.Shard, t.RetryOf, t.Sink)
+		if err != nil {
+			return err
+		}
+		next.Partitions = min(cmp.Or(results.Partitions, topic.Partitions), topic.Partitions)
+	}
 	t.saved = next
 	return t.save(ctx, at.First)
 }

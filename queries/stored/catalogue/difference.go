@@ -21,7 +21,7 @@ const differenceSuffix = "d"
 func DifferenceID(version string) string { return version + differenceSuffix }
 
 // VersionID returns the ID of the version to which the logs with an ID belong.
-func VersionID(id string) string { return strings.TrimSuffix(id, differenceSuffix) }
+func VersionID(id string) string { return strings.TrimRight(id, differenceSuffix+sink.RetrySuffix) }
 
 // HasDifference reports whether the results of the version begin with a difference.
 func (v *Version) HasDifference() bool { return v.Handover != nil && v.Handover.Difference != nil }

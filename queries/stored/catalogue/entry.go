@@ -44,6 +44,9 @@ type Entry struct {
 	Before map[output.Log]log.Offset `json:"before,omitempty"`
 	// RebuiltAt is the offset of the first result of the last rebuild among those versions.
 	RebuiltAt log.Offset `json:"rebuilt_at,omitempty"`
+	// RetryBefore is the offset, among the dead letters of all versions, before which the refused rows have been sent
+	// again or have yet to be. Only a cluster with feature.SinkRetries writes it.
+	RetryBefore log.Offset `json:"retry_before,omitempty"`
 	// Run is the ID of the first version since the query was created or restarted. It is empty until a rebuild has
 	// replaced that version.
 	Run string `json:"run,omitempty"`

@@ -48,7 +48,7 @@ type Cleaner struct {
 // logTopics returns the topics of all logs that the version with the given ID may have.
 func logTopics(id string) []string {
 	return append(output.Topics(id), output.View.Topic(id), output.Keyed.Topic(id),
-		output.Results.Topic(catalogue.DifferenceID(id)))
+		output.Results.Topic(catalogue.DifferenceID(id)), sink.RetryTopic(id))
 }
 
 // cleanupTimeout limits how long a cleanup may delay other queries if a shard has no quorum.
@@ -138,7 +138,7 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	if err := cl.deleteLogs(ctx, logTopics(left.ID)); err != nil {
 		return err
 	}
-	for _, id := range []string{left.ID, catalogue.DifferenceID(left.ID)} {
+	for _, id := range []string{left.ID, catalogue.DifferenceID(left.ID), left.ID + sink.RetrySuffix} {
 		if err := topic.DeletePositions(ctx, cl.Docs, left.Shard, id); err != nil {
 			return fmt.Errorf("clean up after query %s: %w", left.ID, err)
 		}

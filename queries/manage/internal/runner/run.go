@@ -38,6 +38,8 @@ type Run struct {
 	handover              *handover
 	misfits               misfits
 	ticket                *turns.Ticket
+	retryBefore           atomic.Int64  // see catalogue.Entry.RetryBefore
+	retryRequested        chan struct{} // signaled when retryBefore has changed
 	// earlier holds the query's previous versions whose results the sinks have not yet drained. Only the supervisor's
 	// goroutine accesses this field.
 	earlier []*catalogue.Query
@@ -54,7 +56,7 @@ func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock bus.Clock) *Run 
 		read: read, markRead: sync.OnceFunc(func() { close(read) }),
 		handover: newHandover(),
 		Group:    g, query: q, ended: make(chan struct{}), state: StateRunning,
-		admitted: make(chan struct{}), crashCounted: make(chan struct{}, 1),
+		admitted: make(chan struct{}), crashCounted: make(chan struct{}, 1), retryRequested: make(chan struct{}, 1),
 		waiters: map[log.Offset]chan struct{}{}, monitor: monitor.New(monitor.SubjectOf(q), clock),
 	}
 }

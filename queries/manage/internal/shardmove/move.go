@@ -10,6 +10,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/manage/internal/cleanup"
 	"leat/queries/output"
+	"leat/queries/sink"
 	"leat/queries/stored/catalogue"
 )
 
@@ -55,6 +56,9 @@ func movedLogs(q *catalogue.Query, shard uint64) (topics []string) {
 			if v.HasLog(of) {
 				topics = append(topics, of.Topic(v.ID))
 			}
+		}
+		if q.RetryBefore > 0 {
+			topics = append(topics, sink.RetryTopic(v.ID))
 		}
 		if v.HasDifference() {
 			topics = append(topics, output.Results.Topic(catalogue.DifferenceID(v.ID)))
