@@ -66,5 +66,5 @@ func TestQueueLeasesNothingToNobody(t *testing.T) {
 		s.client.CloseIdleConnections()
 		return s.connections.Load() == 0
 	})
-	s.want(200, `{"messages":[{"offset":0,"partition":0,"value":"a","attempt":1}],"count":1}`, "GET", "/broker/queue/t/g", "")
+	s.wantJobs(`{"messages":[{"offset":0,"partition":0,"value":"a","attempt":1}],"count":1}`, "/broker/queue/t/g")
 }

@@ -19,7 +19,7 @@ import (
 func TestHTTPDocExamples(t *testing.T) {
 	t.Parallel()
 	pages := []string{"http", "http/topics", "http/consume", "http/kv", "http/queries", "http/sql", "http/one-time",
-		"http/cluster", "http/telemetry"}
+		"http/cluster", "http/telemetry", "http/queues"}
 	docExamples(t, pages, 25, func(r *route) bool { // the tests of tests/commands run the page about definitions
 		return !schemas.Owns(r.path) && !aboutSources(r) && r.path != "/definitions"
 	})
@@ -83,6 +83,7 @@ func docExamples(t *testing.T, pages []string, atLeast int, about func(*route) b
 func (s *testServer) runExamples(page string, answered map[string]bool) string {
 	var out strings.Builder
 	inside := false
+	var receipts []string // the page has RECEIPT1 in place of the first, and so on
 	for _, l := range strings.SplitAfter(page, "\n") {
 		switch {
 		case strings.HasPrefix(l, "```console"):
@@ -93,7 +94,15 @@ func (s *testServer) runExamples(page string, answered map[string]bool) string {
 			continue // an answer: written anew
 		case inside:
 			out.WriteString(l)
-			request, a := s.curl(strings.TrimSpace(l[2:]))
+			command := strings.TrimSpace(l[2:])
+			for i, receipt := range receipts {
+				command = strings.ReplaceAll(command, fmt.Sprintf(`"RECEIPT%d"`, i+1), `"`+receipt+`"`)
+			}
+			request, a := s.curl(command)
+			for _, found := range anyReceipt.FindAllStringSubmatch(a.body, -1) {
+				receipts = append(receipts, found[1])
+				a.body = strings.Replace(a.body, found[1], fmt.Sprint("RECEIPT", len(receipts)), 1)
+			}
 			out.WriteString(strings.TrimSuffix(a.body, "\n") + "\n")
 			for _, r := range routeTable(handlers{}) {
 				pattern := strings.ReplaceAll(regexp.MustCompile(`:\w+`).ReplaceAllString(r.path, `[^/]+`), "*", ".+")

@@ -117,12 +117,17 @@ type sharedAnswer struct {
 type takenAnswer struct {
 	Messages []leasedMessage `json:"messages"`
 	Count    int             `json:"count"`
+	Settled  *int            `json:"settled,omitzero"` // of POST
+	Skipped  int64           `json:"skipped,omitzero"`
+	Blocked  string          `json:"blocked,omitzero"`
 	PastEnd  int64           `json:"past_end,omitzero"`
+	Warnings []string        `json:"warnings,omitzero"`
 	Stale    *monitor.Stale  `json:"stale,omitzero"`
 	held
 }
 
 type leasedMessage struct {
 	message
-	Attempt int `json:"attempt"`
+	Attempt int    `json:"attempt"`
+	Receipt string `json:"receipt"`
 }

@@ -68,9 +68,10 @@ type groupsAnswer struct {
 }
 
 type listedGroup struct {
-	Group      string           `json:"group"`
-	Members    *[]string        `json:"members,omitempty"` // of a group that shares the partitions
-	Partitions []groupPartition `json:"partitions"`
+	Group      string             `json:"group"`
+	Members    *[]string          `json:"members,omitempty"` // of a group that shares the partitions
+	Queue      *bus.QueueSettings `json:"queue,omitempty"`   // of a work queue that has settings
+	Partitions []groupPartition   `json:"partitions"`
 }
 
 // groupPartition is how far a group has read a partition.
@@ -89,10 +90,12 @@ type partitionOwner struct {
 	Member *string `json:"member"`
 }
 
-// partitionQueue has the leased records of a work queue, and the highest number of attempts among them.
+// partitionQueue has the jobs of a work queue, see work.Status.
 type partitionQueue struct {
-	Leased   int `json:"leased"`
-	Attempts int `json:"attempts"`
+	Leased   int   `json:"leased"`
+	Attempts int   `json:"attempts"`
+	Delayed  int   `json:"delayed"`
+	Skipped  int64 `json:"skipped"`
 }
 
 // list answers GET /broker/topics/{topic}/groups.
@@ -115,6 +118,15 @@ func (h *groupHandler) list(req *transport.Request) (a groupsAnswer, err error) 
 	if err != nil {
 		return a, err
 	}
+	own, err := h.node.Settings(t.Name)
+	if err != nil {
+		return a, err
+	}
+	for name := range own.Queues {
+		if name > after {
+			names = append(names, name)
+		}
+	}
 	names, next := transport.PageOf(append(names, shared...), limit)
 	a = groupsAnswer{Topic: t.Name, Groups: []listedGroup{}, Count: len(names), NextAfter: transport.OrNull(next)}
 	for _, name := range names {
@@ -127,6 +139,9 @@ func (h *groupHandler) list(req *transport.Request) (a groupsAnswer, err error) 
 			return a, err
 		}
 		g := listedGroup{Group: name, Partitions: offsets}
+		if s, stored := own.Queues[name]; stored {
+			g.Queue = &s
+		}
 		if len(owners) > 0 {
 			members = transport.NotNil(members)
 			g.Members = &members
@@ -152,18 +167,21 @@ func (h *groupHandler) offsets(
 		if ok && committed >= 0 {
 			at.Committed, from = &committed, max(committed+1, p.First)
 		}
-		if at.Lag, err = h.node.Lag(topic, p, from); err != nil {
+		queue, err := h.node.QueueStatus(g)
+		if err != nil {
 			return nil, err
+		}
+		if at.Lag, err = h.node.Lag(topic, p, max(from, queue.Next)); err != nil {
+			return nil, err
+		}
+		if queue.Begun {
+			at.Lag += int64(queue.Jobs)
 		}
 		if i < len(owners) {
 			at.partitionOwner = &partitionOwner{transport.OrNull(owners[i])}
 		}
-		leased, attempts, err := h.node.Leased(g)
-		if err != nil {
-			return nil, err
-		}
-		if leased > 0 {
-			at.partitionQueue = &partitionQueue{leased, attempts}
+		if queue.Begun || queue.Jobs > 0 {
+			at.partitionQueue = &partitionQueue{queue.Leased, queue.Attempts, queue.Delayed, queue.Skipped}
 		}
 		all[i] = at
 	}

@@ -45,7 +45,7 @@ func (h *consumeHandler) startGroup(req *transport.Request, t bus.Topic, group s
 		if _, committed, err := h.node.Committed(place(p.Partition)); committed || err != nil {
 			return err
 		}
-		if leased, _, err := h.node.Leased(place(p.Partition)); leased > 0 || err != nil {
+		if queue, err := h.node.QueueStatus(place(p.Partition)); queue.Jobs > 0 || err != nil {
 			return err
 		}
 		_, err := h.node.Forwarding.CommitGroup(ctx, place(p.Partition), p.Next-1)

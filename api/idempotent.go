@@ -35,7 +35,7 @@ func (r *route) isIdempotent(keyed bool) bool {
 	case "/cluster/members", "/cluster/balance", "/cluster/transfer",
 		"/broker/topics", "/broker/retention", "/broker/delete-before",
 		"/broker/commit", "/broker/ack", "/broker/nack", "/broker/extend", "/broker/retry",
-		"/kv/:namespace/*", "/definitions",
+		"/broker/queue/:topic/:group", "/kv/:namespace/*", "/definitions",
 		"/queries", "/queries/:query/pause", "/queries/:query/resume", "/queries/:query/retry",
 		"/sources", "/sources/:source/pause", "/sources/:source/resume":
 		return true

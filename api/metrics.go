@@ -40,7 +40,7 @@ func metricTable() []metric {
 		{"leat_cluster_version", "gauge", []string{"active", "supported"},
 			"Always 1. The labels are the version of the cluster, and the highest that this node supports."},
 		{groupLag, "gauge", []string{"topic", "group"},
-			"Records that the group has not committed. Reported only for the 1000 groups with the largest lag."},
+			"Records that the group has not finished. Reported only for the 1000 groups with the largest lag."},
 		{"leat_http_answer_bytes", "gauge", nil, "Memory of large answers that clients have not read yet."},
 		{"leat_http_body_bytes", "gauge", nil, "Memory of large request bodies."},
 		{"leat_http_requests_total", "counter", []string{"route", "status"}, "Requests answered."},
@@ -61,6 +61,8 @@ func metricTable() []metric {
 		{"leat_produce_total_seconds", "histogram", nil, "From request to answer."},
 		{"leat_queries", "gauge", nil, "Number of queries."},
 	}, queryMetrics(), []metric{
+		{queueSkipped, "counter", []string{"topic", "group"},
+			"Jobs of a work queue that were deleted unfinished. Reported only if there are any."},
 		{"leat_raft_log_bytes", "gauge", nil, "Size of the raft log on disk, with the bytes that partitions share."},
 		{"leat_ready", "gauge", nil, "1 if the node can serve."},
 		{reloadRefused, "gauge", []string{"flag"},
@@ -88,7 +90,8 @@ func metricTable() []metric {
 }
 
 const (
-	groupLag = "leat_group_lag"
+	groupLag     = "leat_group_lag"
+	queueSkipped = "leat_queue_skipped_total"
 	// maxGroupLags is the number of groups in the metrics, those with the largest lag. There may be a million groups.
 	maxGroupLags = 1000
 )
@@ -267,6 +270,9 @@ func (c *collector) collectGroups(out samples) {
 	lags, _ := c.node.GroupLags(maxGroupLags, nil) // a gap in the metric says that it cannot be read
 	for _, g := range lags {
 		out.add(groupLag, float64(g.Records), g.Topic, g.Group)
+		if g.Skipped > 0 {
+			out.add(queueSkipped, float64(g.Skipped), g.Topic, g.Group)
+		}
 	}
 }
 

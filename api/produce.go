@@ -228,6 +228,9 @@ func (h *produceHandler) options(req *transport.Request) (p produceOptions, err 
 	if p.common.Headers, err = records.ReadHeaders(req); err != nil {
 		return p, err
 	}
+	if p.common.Headers, err = withDelay(h.node, req, name, p.common.Headers); err != nil {
+		return p, err
+	}
 	if p.idempotencyKey, err = idempotencyKey(req); err != nil {
 		return p, err
 	}

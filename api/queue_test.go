@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -13,24 +14,33 @@ import (
 	"leat/log/crashfs"
 )
 
+var anyReceipt = regexp.MustCompile(`,"receipt":"([\w-]+)"`)
+
+// wantJobs leases jobs, and checks the response without its receipts.
+func (s *testServer) wantJobs(want, path string) {
+	s.t.Helper()
+	if got := anyReceipt.ReplaceAllString(s.do("GET", path, http.NoBody).body, ""); got != want {
+		s.t.Errorf("%s:\n got %s\nwant %s", path, got, want)
+	}
+}
+
 // TestQueue: every record goes to one worker, comes again after it has failed, and ends among the dead letters.
 func TestQueue(t *testing.T) {
 	t.Parallel()
 	s := withTopic(t, nil)
 	const path = "/broker/queue/t/g?limit=2&max_attempts=2"
 	s.want(200, "", "POST", "/broker/topics/t/produce-ndjson?partition=1", "a\nb\nc\n")
-	s.want(200, `{"messages":[{"offset":0,"partition":1,"value":"a","attempt":1},{"offset":1,"partition":1,"value":"b","attempt":1}],"count":2}`,
-		"GET", path, "")
-	s.want(200, `{"messages":[{"offset":2,"partition":1,"value":"c","attempt":1}],"count":1}`, "GET", path, "")
+	s.wantJobs(`{"messages":[{"offset":0,"partition":1,"value":"a","attempt":1},{"offset":1,"partition":1,"value":"b","attempt":1}],"count":2}`, path)
+	s.wantJobs(`{"messages":[{"offset":2,"partition":1,"value":"c","attempt":1}],"count":1}`, path)
 	s.want(200, `{"messages":[],"count":0}`, "GET", path+"&wait_ms=20", "")
 	const records = `{"topic":"t","group":"g","records":[{"partition":1,"offset":%s}]}`
 	s.want(200, `{"ok":true,"settled":1}`, "POST", "/broker/ack", fmt.Sprintf(records, `0,"attempt":1`))
 	s.want(200, `{"ok":true,"settled":1}`, "POST", "/broker/ack", fmt.Sprintf(records, "0"))
 	s.want(200, `{"ok":true,"settled":1}`, "POST", "/broker/nack", fmt.Sprintf(records, "1"))
-	s.want(200, `{"messages":[{"offset":1,"partition":1,"value":"b","attempt":2}],"count":1}`, "GET", path, "")
+	s.wantJobs(`{"messages":[{"offset":1,"partition":1,"value":"b","attempt":2}],"count":1}`, path)
 	s.want(200, "", "POST", "/broker/commit", `{"topic":"t","group":"g","partition":1,"offset":0}`)
 	s.wantPart("/broker/topics/t/groups",
-		`{"partition":1,"committed_offset":0,"next_offset":3,"lag":2,"leased":2,"attempts":2}`)
+		`{"partition":1,"committed_offset":0,"next_offset":3,"lag":2,"leased":2,"attempts":2,"delayed":0,"skipped":0}`)
 	for attempt, extended := range []int{1, 0, 1} { // 0 stands for any
 		record := "1"
 		if attempt > 0 {
@@ -141,8 +151,8 @@ func TestQueueOfCompactedTopic(t *testing.T) {
 	if m["count"] != 3.0 {
 		t.Errorf("%v records instead of 3", m["count"])
 	}
-	if left, _, _ := s.node.Leased(bus.GroupOffset{Topic: "t", Group: "g"}); left != 3 {
-		t.Errorf("%d records are leased", left)
+	if left, _ := s.node.QueueStatus(bus.GroupOffset{Topic: "t", Group: "g"}); left.Jobs != 3 {
+		t.Errorf("%d records are leased", left.Jobs)
 	}
 }
 
@@ -161,8 +171,8 @@ func TestQueueManyFailed(t *testing.T) {
 		`{"topic":"t","group":"g","records":[{"partition":0,"offset":0},{"partition":0,"offset":1},{"partition":0,"offset":2},{"partition":0,"offset":3}]}`)
 	var left []int // before each dead letter
 	s.node.failAppends(func(context.Context, bus.Append) error {
-		records, _, _ := s.node.Leased(bus.GroupOffset{Group: "g", Topic: "t"})
-		left = append(left, records)
+		status, _ := s.node.QueueStatus(bus.GroupOffset{Group: "g", Topic: "t"})
+		left = append(left, status.Jobs)
 		return nil
 	})
 	s.want(200, `{"messages":[],"count":0}`, "GET", "/broker/queue/t/g?max_attempts=1", "")
@@ -182,5 +192,5 @@ func TestHeadTakesNothing(t *testing.T) {
 		}
 	}
 	s.wantPart("/broker/topics/t/groups", `"groups":[]`)
-	s.wantPart("/broker/queue/t/g", `"attempt":1}],"count":1`)
+	s.wantPart("/broker/queue/t/g", `"attempt":1,`)
 }

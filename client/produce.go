@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // ProduceOptions are the settings of a produce request. With the zero value, the node chooses the partition.
@@ -21,6 +22,7 @@ type ProduceOptions struct {
 	Base64         bool              // each line is a record in base64, so records can have any bytes
 	Envelope       bool              // lines are JSON objects with key, value, headers and partition
 	Repartition    bool              // ignore the partitions in envelopes, as for a topic with another number of them
+	Delay          time.Duration     // before work queues lease the records
 	Mode           string            // sealed or rocket, see docs/http/topics.md; "" = the default of the node
 	// Subject, as SUBJECT or SUBJECT:VERSION, makes the node encode the values with a registered schema. They have to be
 	// rows in JSON, or CSV with a header.
@@ -98,6 +100,9 @@ func (c *Client) produce(ctx context.Context, path string, body []byte, o Produc
 		if value != "" {
 			q.Set(name, value)
 		}
+	}
+	if o.Delay != 0 {
+		q.Set("delay_ms", strconv.FormatInt(o.Delay.Milliseconds(), 10))
 	}
 	if o.IgnoreUnknown {
 		q.Set("ignore_unknown", "1")

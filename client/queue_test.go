@@ -10,8 +10,8 @@ import (
 	"leat/client"
 )
 
-// TestQueueRetry: records that fail again after a reset of the group are dead letters again, and Retry puts all of them
-// back into their partitions, each once.
+// TestQueueRetry: records that fail again after a reset of the group are dead letters again, and Retry hands out all of
+// them again, each once. The topic does not change.
 func TestQueueRetry(t *testing.T) {
 	t.Parallel()
 	c, topic := dial(t, node), rand.Text()
@@ -75,9 +75,48 @@ func TestQueueRetry(t *testing.T) {
 			t.Errorf("%d records are back, not %d: %v", n, want, err)
 		}
 	}
-	want := slices.Concat(once, once, once)
-	slices.Sort(want)
-	if got := records(topic); !slices.Equal(got, want) {
-		t.Errorf("the topic has\n%q, not\n%q", got, want)
+	var again []string
+	jobs, err := queue.Take(t.Context(), client.TakeOptions{Limit: 100})
+	for _, j := range jobs {
+		again = append(again, fmt.Sprint(j.Partition, string(j.Key), string(j.Value), j.Headers))
+	}
+	want := slices.Sorted(slices.Values(slices.Concat(once, once)))
+	if slices.Sort(again); err != nil || !slices.Equal(again, want) {
+		t.Errorf("the queue has\n%q, not\n%q: %v", again, want, err)
+	}
+	if got := records(topic); !slices.Equal(got, once) {
+		t.Errorf("the topic has\n%q, not\n%q", got, once)
+	}
+}
+
+func TestQueueSettingsAndReceipts(t *testing.T) {
+	t.Parallel()
+	c, topic, ctx := dial(t, node), rand.Text(), t.Context()
+	queue := c.Queue(topic, "g")
+	if set, err := queue.Configure(ctx, client.QueueSettings{Ordered: true}); err != nil || set.Queue.MaxAttempts != 5 {
+		t.Fatal(set, err)
+	}
+	for i, delay := range []time.Duration{0, 0, time.Hour} {
+		if _, err := c.Produce(ctx, topic, fmt.Append(nil, i), client.ProduceOptions{Key: []byte("k"), Delay: delay}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var taken client.Taken
+	for i := range 2 {
+		var err error
+		taken, err = queue.Next(ctx, client.TakeOptions{Attempts: 1}, taken.Jobs...)
+		if err != nil || len(taken.Jobs) != 1 || taken.Jobs[0].Offset != int64(i) || taken.Settled != i || len(taken.Warnings) != 1 {
+			t.Fatalf("call %d: %+v, %v", i, taken, err)
+		}
+	}
+	if done, err := queue.Fail(ctx, client.Failure{GiveUp: true, Reason: "why"}, taken.Jobs...); done.Count != 1 || err != nil {
+		t.Fatal(done, err)
+	}
+	dead, err := c.Fetch(ctx, client.Fetch{Topic: topic + ".g.dead", Offset: new(int64(0))})
+	if err != nil || len(dead.Records) != 1 || dead.Records[0].Headers["leat-reason"] != "why" {
+		t.Errorf("the dead letters are %+v, %v", dead.Records, err)
+	}
+	if jobs, err := queue.Take(ctx, client.TakeOptions{}); len(jobs) > 0 || err != nil {
+		t.Errorf("before the delay: %+v, %v", jobs, err)
 	}
 }

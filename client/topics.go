@@ -284,6 +284,7 @@ func (c *Client) DeleteBefore(ctx context.Context, topic string, partition int,
 type Group struct {
 	Group      string          `json:"group"`
 	Members    []string        `json:"members,omitempty"` // names; over Kafka's protocol, the IDs given by the node
+	Queue      *QueueSettings  `json:"queue,omitempty"`   // of a work queue that has settings
 	Partitions []GroupProgress `json:"partitions"`
 }
 
@@ -292,8 +293,13 @@ type GroupProgress struct {
 	Partition int    `json:"partition"`
 	Committed *int64 `json:"committed_offset"` // of the last processed record; nil before the first commit
 	Next      int64  `json:"next_offset"`
-	Lag       int64  `json:"lag"`              // records after the commit
+	Lag       int64  `json:"lag"`              // unfinished records
 	Member    string `json:"member,omitempty"` // that reads the partition
+
+	// These count the jobs of a work queue.
+	Leased  int   `json:"leased,omitempty"`
+	Delayed int   `json:"delayed,omitempty"`
+	Skipped int64 `json:"skipped,omitempty"` // deleted before they were finished
 }
 
 // Groups returns the groups that have committed offsets or members in a topic.

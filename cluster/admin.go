@@ -131,17 +131,6 @@ func (a *Admin) DocBytes(shard uint64) (int64, error) {
 // RaftLogBytes returns the size of the raft log on disk.
 func (a *Admin) RaftLogBytes() int64 { return a.raftLog.SizeBytes() }
 
-// Leased returns the number of records of a partition that a work queue has leased or will lease again, and the highest
-// attempt count among them.
-func (a *Admin) Leased(g bus.GroupOffset) (records, attempts int, err error) {
-	topic, s, err := a.shards.Locate(g.Topic, g.Partition)
-	if err != nil {
-		return 0, 0, err
-	}
-	leased, err := reads.Do(a.shards.Context(), s.Reader, reads.Leased{Group: groupID(topic, g)})
-	return leased.Records, leased.Attempts, err
-}
-
 // Disk returns the free space of the file system with this node's data directory.
 func (a *Admin) Disk() bus.Disk { return a.disk.State() }
 

@@ -171,7 +171,7 @@ func (c *Consumers) GroupLags(limit int, wanted func(topic, group string) bool) 
 	var most []bus.GroupLag // sorted by compareLags
 	for _, g := range groups {
 		name, known := names[g.Topic]
-		lag := bus.GroupLag{Topic: name, Group: g.Group, Records: max(stored[g.Topic]-g.Records, 0)}
+		lag := bus.GroupLag{Topic: name, Group: g.Group, Records: max(stored[g.Topic]-g.Records, 0), Skipped: g.Skipped}
 		if !known || len(most) == limit && compareLags(lag, most[limit-1]) > 0 ||
 			wanted != nil && !wanted(lag.Topic, lag.Group) {
 			continue
@@ -212,7 +212,8 @@ func (c *Consumers) progress() (groups []reads.GroupProgress, stored map[uint64]
 
 // compareLags sorts groups by lag, the largest first.
 func compareLags(a, b bus.GroupLag) int {
-	return cmp.Or(cmp.Compare(b.Records, a.Records), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Group, b.Group))
+	return cmp.Or(cmp.Compare(b.Records, a.Records), cmp.Compare(b.Skipped, a.Skipped),
+		cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Group, b.Group))
 }
 
 func groupID(t *state.Topic, g bus.GroupOffset) state.GroupID {

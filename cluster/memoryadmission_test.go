@@ -14,6 +14,7 @@ import (
 	"leat/internal/memory"
 	"leat/internal/testenv"
 	"leat/log/bus"
+	"leat/log/bus/work"
 )
 
 const (
@@ -140,7 +141,13 @@ func testFullMetadata(t *testing.T) {
 		{"idempotency key", func(n int) (any, error) { return produce(bus.Append{IdempotencyKey: fmt.Sprint(n)}) }},
 		{"producer", func(n int) (any, error) { return produce(bus.Append{Producer: &bus.Producer{ID: int64(n)}}) }},
 		{"group", func(n int) (any, error) { return r.CommitGroup(ctx, group(n), 0) }},
-		{"lease", func(n int) (any, error) { return r.Lease(ctx, group(n), 10, 1) }},
+		{"lease", func(n int) (any, error) {
+			done, err := r.take(ctx, "t1", fmt.Sprint(n), 10, work.Exchange{LeaseMs: 1})
+			if err == nil && done.Blocked == work.BlockedByMemory {
+				err = fault.New(fault.Exhausted, "quota_exceeded", "the queue is blocked")
+			}
+			return done, err
+		}},
 		{"document", func(n int) (any, error) {
 			return r.Transact(ctx, bus.Txn{Shard: firstDataShard, Puts: []bus.Doc{{Key: fmt.Sprint("doc", n)}}})
 		}},

@@ -57,7 +57,7 @@ func (k *partitionState) begin() {
 		_, err := services.Consumers.CommitGroup(ctx, group0(p, "g"), 1)
 		must(k.g.t, err)
 		must(k.g.t, services.Consumers.SetCommit(ctx, group0(p, "noted"), noted, nil))
-		leased, err := services.Consumers.Lease(ctx, group0(p, "queue"), 2, 3_600_000)
+		leased, err := services.lease(ctx, group0(p, "queue"), 2, 3_600_000)
 		if err != nil || len(leased) != 2 {
 			k.g.t.Fatal(leased, err)
 		}

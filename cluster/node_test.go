@@ -49,8 +49,8 @@ func (s services) committed(g bus.GroupOffset) (log.Offset, bool) {
 
 // leased returns how many records of a queue are leased.
 func (s services) leased(g bus.GroupOffset) (records, attempts int) {
-	records, attempts, _ = s.Leased(g)
-	return records, attempts
+	status, _ := s.QueueStatus(g)
+	return status.Jobs, status.Attempts
 }
 
 // groups returns the names of a topic's groups.

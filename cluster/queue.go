@@ -1,95 +1,188 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"sync"
 
+	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
-	"leat/cluster/shards"
+	"leat/cluster/routing"
 	"leat/cluster/state"
 	"leat/internal/fault"
-	"leat/log"
+	"leat/internal/feature"
 	"leat/log/bus"
+	"leat/log/bus/work"
 )
 
-// maxLeases is the maximum number of leased records in a shard. Each uses about 140 bytes of memory.
-const maxLeases = 1_000_000
-
-// leasable returns how many records of a partition can be leased, at most limit, and the shard of the partition.
-func (c *Consumers) leasable(ctx context.Context, g bus.GroupOffset, limit int) (reads.Leases, *shards.Shard, error) {
-	return shards.ReadPartition(ctx, c.shards, g.Topic, g.Partition, func(id state.PartitionID) reads.Leasable {
-		return reads.Leasable{Group: state.GroupID{PartitionID: id, Group: g.Group}, Limit: limit}
+// Exchange ends leases and leases claimed jobs, with one command for each shard. Until a lease ends, no other worker of
+// the group gets the job. After an error, the result has what the other shards have done.
+func (c *Consumers) Exchange(ctx context.Context, x work.Exchange) (sum work.Exchanged, err error) {
+	_, err = bus.RetryMoving(ctx, func() (none struct{}, err error) {
+		t := c.shards.Topic(x.Topic)
+		all, err := splitExchange(&x, t)
+		if err != nil {
+			sum.Unsettled = len(x.Ended) > 0
+			return none, err
+		}
+		var calls sync.WaitGroup
+		for i, e := range all {
+			if i < len(all)-1 {
+				calls.Go(func() { c.exchange(ctx, t, e) })
+			} else {
+				c.exchange(ctx, t, e)
+			}
+		}
+		calls.Wait()
+		x.Ended, x.Parts, sum.Unsettled = nil, nil, false
+		for _, e := range all {
+			sum.Settled, sum.Skipped = sum.Settled+e.done.Settled, sum.Skipped+e.done.Skipped
+			sum.Dead, sum.Leased = append(sum.Dead, e.done.Dead...), append(sum.Leased, e.done.Leased...)
+			sum.Moved, sum.Blocked = sum.Moved || e.done.Moved, cmp.Or(sum.Blocked, e.done.Blocked)
+			if e.err != nil {
+				x.Ended, x.Parts = append(x.Ended, e.Ended...), append(x.Parts, e.Parts...)
+				if sum.Unsettled = len(x.Ended) > 0; err == nil || bus.IsMoving(err) {
+					err = e.err
+				}
+			}
+		}
+		return none, err
 	})
-}
-
-// Leasable returns how many records of a partition are available for Lease, up to limit, as far as this node knows. If
-// fewer than limit are available, dueMs is the time until the next lease expires, or 0 if there is no lease.
-func (c *Consumers) Leasable(g bus.GroupOffset, limit int) (records int, dueMs int64, err error) {
-	a, _, err := c.leasable(c.shards.Context(), g, limit)
-	return a.Records, a.DueMs, err
-}
-
-// Lease leases up to limit records of a partition to a worker for forMs milliseconds. Until the lease ends, no other
-// worker of the group receives them. Only records that this node has applied are leased.
-func (c *Consumers) Lease(ctx context.Context, g bus.GroupOffset, limit int, forMs int64) ([]bus.Leased, error) {
-	return bus.RetryMoving(ctx, func() ([]bus.Leased, error) { return c.tryLease(ctx, g, limit, forMs) })
-}
-
-func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, forMs int64) ([]bus.Leased, error) {
-	ready, s, err := c.leasable(ctx, g, 1)
-	if err != nil || ready.Records == 0 {
-		return nil, err
-	}
-	topic, _, err := c.shards.Locate(g.Topic, g.Partition)
 	if err != nil {
-		return nil, err
+		err = fmt.Errorf("lease or settle records of %s: %w", x.Topic, err)
 	}
-	lease := proposal.Lease{ID: groupID(topic, g), End: ready.End, Limit: limit, ForMs: forMs}
-	if ready.Total >= maxLeases {
-		return nil, fault.New(fault.Exhausted, "quota_exceeded",
-			"The work queues of this shard have %d unacknowledged records, which is the limit: acknowledge some first",
-			maxLeases)
-	}
-	r, err := c.router.CallGrowing(ctx, s, len(g.Group)+64, lease.Encode)
-	if err != nil {
-		return nil, fmt.Errorf("lease records of %s/%d: %w", g.Topic, g.Partition, err)
-	}
-	if r.Code == proposal.NotOpen {
-		return nil, c.shards.ExplainNotOpen(ctx, topic, g.Partition, s)
-	}
-	w := &wire.Reader{Rest: r.Body}
-	var records []bus.Leased
-	for range w.Count() {
-		records = append(records, bus.Leased{Offset: log.Offset(w.Uint()), Attempt: int(w.Uint())})
-	}
-	return records, w.Err
+	return sum, err
 }
 
-// EndLeases ends the leases of the records in s, with the outcome s.Outcome, and returns how many leases it ended. It
-// ignores records that are already acknowledged, or that have been leased again since the given attempt. If the outcome
-// is Processed, the count includes records that were already acknowledged, so that a repeated call has the same result.
-func (c *Consumers) EndLeases(ctx context.Context, g bus.GroupOffset, s bus.Settlement) (int, error) {
-	return bus.RetryMoving(ctx, func() (int, error) { return c.tryEndLeases(ctx, g, s) })
+// shardExchange is the part of an exchange for one shard. After an error, it has what remains to be done.
+type shardExchange struct {
+	proposal.Exchange
+	shard uint64
+	done  work.Exchanged
+	err   error
 }
 
-func (c *Consumers) tryEndLeases(ctx context.Context, g bus.GroupOffset, s bus.Settlement) (int, error) {
-	topic, shard, err := c.shards.Locate(g.Topic, g.Partition)
+func splitExchange(x *work.Exchange, t *state.Topic) (all []*shardExchange, err error) {
+	if t == nil || t.ID != x.TopicID {
+		return nil, raftfault.UnknownTopic(x.Topic)
+	}
+	of := func(p int32) *shardExchange {
+		if p < 0 || int(p) >= len(t.Shards) {
+			err = raftfault.UnknownPartition(x.Topic, p, int32(len(t.Shards)))
+			return new(shardExchange)
+		}
+		at := slices.IndexFunc(all, func(e *shardExchange) bool { return e.shard == t.Shards[p] })
+		if at < 0 {
+			e := &shardExchange{Exchange: proposal.Exchange{Exchange: *x}, shard: t.Shards[p]}
+			e.Ended, e.Parts = nil, nil
+			at, all = len(all), append(all, e)
+		}
+		return all[at]
+	}
+	for _, j := range x.Ended {
+		e := of(j.Partition)
+		e.Ended = append(e.Ended, j)
+	}
+	for _, p := range x.Parts {
+		e := of(p.Partition)
+		e.Parts = append(e.Parts, p)
+	}
+	for _, e := range all {
+		slices.SortStableFunc(e.Ended, func(a, b work.Job) int { return cmp.Compare(a.Partition, b.Partition) })
+	}
+	return all, err
+}
+
+// exchange sets the result of e. A lack of memory or disk space refuses only what needs them.
+func (c *Consumers) exchange(ctx context.Context, t *state.Topic, e *shardExchange) {
+	if !c.hasCursors() {
+		e.err = c.exchangeInWindows(ctx, t, e)
+		return
+	}
+	e.done, e.err = c.propose(ctx, t, e)
+	if fault.CodeOf(e.err) == "quota_exceeded" {
+		e.Parts = slices.DeleteFunc(e.Parts, func(p work.Part) bool { return p.Due == 0 })
+		for i, p := range e.Parts {
+			e.Parts[i] = work.Part{Partition: p.Partition, Jobs: p.Due}
+		}
+		e.done, e.err = c.propose(ctx, t, e)
+		e.done.Blocked = work.BlockedByMemory
+	}
+	if e.err != nil && fault.KindOf(e.err) == fault.DiskFull && len(e.Parts) > 0 && len(e.Ended) > 0 {
+		refused := e.err
+		e.Parts = nil
+		if e.done, e.err = c.propose(ctx, t, e); e.err == nil {
+			e.Ended, e.err = nil, refused
+		}
+	}
+}
+
+func (c *Consumers) propose(ctx context.Context, t *state.Topic, e *shardExchange) (done work.Exchanged, err error) {
+	if len(e.Ended)+len(e.Parts) == 0 {
+		return done, nil
+	}
+	shard := c.shards.Get(e.shard)
+	r, err := c.router.Do(ctx, shard, routing.Command{Size: e.SizeBytes(), Encode: e.Encode, Grows: len(e.Parts) > 0})
 	if err != nil {
-		return 0, err
+		return done, err
 	}
-	settle := proposal.Settle{ID: groupID(topic, g), Outcome: proposal.Outcome(s.Outcome), DelayMs: s.DelayMs}
-	for _, r := range s.Records {
-		settle.Records = append(settle.Records, proposal.Settled{Offset: r.Offset, Attempt: r.Attempt})
+	if r.Code != proposal.NotOpen {
+		w := &wire.Reader{Rest: r.Body}
+		return proposal.ReadExchanged(w), w.Err
 	}
-	r, err := c.router.Call(ctx, shard, len(g.Group)+64+20*len(settle.Records), settle.Encode)
+	for p := 0; p < len(t.Shards) && !bus.IsMoving(err); p++ {
+		if t.Shards[p] == e.shard {
+			err = c.shards.ExplainNotOpen(ctx, t, int32(p), shard)
+		}
+	}
+	return done, err
+}
+
+// Requeue makes jobs of dead letters in a partition of a queue, and writes a document in its shard. It fails with
+// Conflict "fenced" unless that has the version in doc, and with bus.CodeMoving unless the partition is in the shard.
+func (c *Consumers) Requeue(
+	ctx context.Context, q work.Queue, partition int32, shard uint64, letters []work.Entry, doc bus.Doc,
+) error {
+	t, s, err := c.shards.Locate(q.Topic, partition)
+	switch err = cmp.Or(err, c.topics.version.Require(ctx, feature.Jobs)); {
+	case err != nil:
+		return err
+	case s.ID != shard:
+		return raftfault.Moving()
+	case c.delayRooms(q, t)[shard] < len(letters):
+		return fault.New(fault.Exhausted, "quota_exceeded", "Queue %q of topic %q has no memory for more jobs: let its "+
+			"workers finish some, or give the nodes more memory", q.Group, q.Topic)
+	}
+	command := proposal.Requeue{
+		ID: queueID(q, partition), Entries: letters, Fence: proposal.Fence{Key: doc.Key, Version: doc.Version},
+		Value: doc.Value, TTLMs: doc.TTLMs,
+	}
+	r, err := c.router.CallGrowing(ctx, s, 100+len(q.Group)+len(doc.Key)+len(doc.Value)+50*len(letters), command.Encode)
+	switch {
+	case err != nil:
+		return fmt.Errorf("add jobs to %s/%d: %w", q.Topic, partition, err)
+	case r.Code == proposal.NotOpen:
+		return c.shards.ExplainNotOpen(ctx, t, partition, s)
+	case r.Code == proposal.Fenced:
+		return fault.New(fault.Conflict, "fenced", "%q was changed by another writer", doc.Key)
+	}
+	return nil
+}
+
+// QueueStatus describes the work queue of a group in a partition.
+func (c *Consumers) QueueStatus(g bus.GroupOffset) (work.Status, error) {
+	topic, s, err := c.shards.Locate(g.Topic, g.Partition)
 	if err != nil {
-		return 0, fmt.Errorf("settle records of %s/%d: %w", g.Topic, g.Partition, err)
+		return work.Status{}, err
 	}
-	if r.Code == proposal.NotOpen {
-		return 0, c.shards.ExplainNotOpen(ctx, topic, g.Partition, shard)
+	a, err := reads.Do(c.shards.Context(), s.Reader, reads.Leased{Group: groupID(topic, g)})
+	if !a.Status.Begun {
+		a.Status = work.Status{Jobs: a.Records, Leased: a.Records}
 	}
-	w := &wire.Reader{Rest: r.Body}
-	return int(w.Uint()), w.Err
+	a.Status.Attempts = a.Attempts
+	return a.Status, err
 }

@@ -93,7 +93,7 @@ func (n *Node) newServices(r, forwarding *routing.Router, shared *topicState) Se
 	storage := retention.New(retention.Config{
 		Shards: n.shards, Peers: n.peers, Router: r, Forwarding: forwarding, Documents: documents, Pins: n.Moments,
 		Forwarded: &Documents{router: forwarding, shards: n.shards},
-		Disk:      n.disk, Memory: c.Memory, Logger: c.Logger,
+		Disk:      n.disk, Memory: c.Memory, Logger: c.Logger, Require: n.version.Require,
 	})
 	topics := &Topics{
 		router: r, forwarding: forwarding, shards: n.shards, storage: storage, version: n.version, admitter: n.admitter,

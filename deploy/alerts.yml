@@ -249,6 +249,18 @@ groups:
           summary: Consumer group {{ $labels.group }} is {{ $value | humanize }} records behind topic {{ $labels.topic }}, and falls further behind.
           description: Check that its consumers run, or add some. Delete the group if nobody uses it.
 
+      - alert: LeatQueueSkipsJobs
+        # The second half covers a queue that had skipped none an hour ago.
+        expr: >-
+          max by (cluster, topic, group) (leat_queue_skipped_total)
+          > max by (cluster, topic, group) (leat_queue_skipped_total offset 1h)
+          or max by (cluster, topic, group) (leat_queue_skipped_total) > 0
+          unless max by (cluster, topic, group) (leat_queue_skipped_total offset 1h)
+        labels: {severity: warning}
+        annotations:
+          summary: Jobs of queue {{ $labels.group }} were deleted from topic {{ $labels.topic }} in the last hour, before a worker had finished them.
+          description: Check that its workers run, or raise the retention of the topic. Delete the group if nobody uses it.
+
   - name: leat-disks
     rules:
       - alert: LeatDiskIsFull

@@ -10,13 +10,16 @@ import (
 	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
+	"leat/log/bus/work"
 )
 
-// Headers of a dead letter: the partition and the offset that the record had, and how often it was handed out.
+// Headers of a dead letter: the partition and the offset that the record had, how often it was handed out, and why it
+// has failed.
 const (
 	partitionHeader = "leat-partition"
 	offsetHeader    = "leat-offset"
 	attemptsHeader  = "leat-attempts"
+	reasonHeader    = "leat-reason"
 )
 
 const (
@@ -37,15 +40,16 @@ type Letters interface {
 	Lag(topic string, p bus.Partition, from log.Offset) (int64, error)
 	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
 	CommitGroup(ctx context.Context, g bus.GroupOffset, offset log.Offset) (log.Offset, error)
-	EndLeases(ctx context.Context, g bus.GroupOffset, s bus.Settlement) (int, error)
+	Exchange(ctx context.Context, x work.Exchange) (work.Exchanged, error)
+	Requeue(ctx context.Context, q work.Queue, partition int32, shard uint64, letters []work.Entry, doc bus.Doc) error
 }
 
 // DeadLetters moves the records of work queues that have failed too often to a topic of their own, and back. It is safe
 // for concurrent use. Two kinds of documents make sure that each record is moved once:
 //
 //	queue/TOPIC/PARTITION/GROUP       the run of a queue, a random text; in the shard of the partition
-//	retried/DEAD/PARTITION/TARGET     how far the dead letters of a partition are back in partition TARGET of the
-//	                                  topic of the queue; in the shard of that one
+//	retried/DEAD/PARTITION/TARGET     how far the dead letters of a partition are jobs in partition TARGET of the
+//	                                  queue again; in the shard of that one
 //
 // A run ends when the group is reset: what fails after that is a new dead letter.
 type DeadLetters struct{ node Letters }
@@ -53,53 +57,58 @@ type DeadLetters struct{ node Letters }
 // NewDeadLetters returns the dead letters that a node stores.
 func NewDeadLetters(node Letters) *DeadLetters { return &DeadLetters{node} }
 
-// DeadTopic returns the name of the topic with the dead letters of a queue.
-func DeadTopic(topic, group string) string { return topic + "." + group + ".dead" }
-
-// Failed is a record that has failed too often.
+// Failed is a job that has failed for good.
 type Failed struct {
-	log.Record
-	Attempts int // how often it was handed out
+	Job      work.Job
+	Record   log.Record
+	Attempts int    // how often it was handed out
+	Reason   string // "" if there is none
 }
 
-// Bury appends leased records of a partition to the topic of dead letters, and ends their leases. If that fails, it can
-// be repeated when the leases have expired: the idempotency keys prevent duplicates.
-func (d *DeadLetters) Bury(
-	ctx context.Context, topic bus.Topic, group string, partition int32, failed []Failed,
-) error {
-	if len(failed) == 0 {
-		return nil
-	}
-	dead := DeadTopic(topic.Name, group)
+// Bury appends the records of leased jobs to the topic dead, and ends their leases. If that fails, it can be repeated
+// when the leases have expired: the idempotency keys prevent duplicates.
+func (d *DeadLetters) Bury(ctx context.Context, topic bus.Topic, group, dead string, failed []Failed) (err error) {
 	if _, known := d.node.Topic(dead); !known {
 		if _, err := d.node.CreateTopic(ctx, dead, 1); err != nil && fault.KindOf(err) != fault.Conflict {
 			return err
 		}
 	}
-	run, err := d.run(ctx, topic, partition, group)
-	if err != nil {
-		return err
-	}
-	done := bus.Settlement{Outcome: bus.Processed}
-	for _, f := range failed {
-		letter := f.Record
-		for _, h := range []struct {
-			name string
-			n    int64
-		}{{partitionHeader, int64(partition)}, {offsetHeader, int64(f.Offset)}, {attemptsHeader, int64(f.Attempts)}} {
-			letter.Headers = letter.Headers.Set([]byte(h.name), strconv.AppendInt(nil, h.n, 10))
+	done := work.Exchange{Queue: work.Queue{Topic: topic.Name, TopicID: topic.ID, Group: group}, Outcome: work.Processed}
+	var run string
+	for i, f := range failed {
+		if i == 0 || f.Job.Partition != failed[i-1].Job.Partition {
+			if run, err = d.run(ctx, topic, f.Job.Partition, group); err != nil {
+				return err
+			}
 		}
-		var block log.Block
-		block.AddRecord(&letter)
-		if _, err := d.node.Append(ctx, bus.Append{
-			Topic: dead, Partition: bus.AnyPartition, Block: block, IdempotencyKey: fmt.Sprintf("%s/%d", run, f.Offset),
-		}); err != nil {
+		key := fmt.Sprintf("%s/%d", run, f.Job.Offset)
+		if f.Job.Copy > 0 {
+			key = fmt.Sprintf("%s/%d", key, f.Job.Copy)
+		}
+		_, err := d.node.Append(ctx, bus.Append{
+			Topic: dead, Partition: bus.AnyPartition, Block: f.letter(), IdempotencyKey: key,
+		})
+		if err != nil && fault.CodeOf(err) != "idempotency_conflict" { // an earlier try had other headers
 			return err
 		}
-		done.Records = append(done.Records, bus.Leased{Offset: f.Offset})
+		done.Ended = append(done.Ended, f.Job)
 	}
-	_, err = d.node.EndLeases(ctx, bus.GroupOffset{Group: group, Topic: topic.Name, Partition: partition}, done)
+	_, err = d.node.Exchange(ctx, done)
 	return err
+}
+
+func (f *Failed) letter() (block log.Block) {
+	r := f.Record
+	for _, h := range [...][2]string{
+		{partitionHeader, fmt.Sprint(f.Job.Partition)}, {offsetHeader, fmt.Sprint(f.Job.Offset)},
+		{attemptsHeader, fmt.Sprint(f.Attempts)}, {reasonHeader, f.Reason},
+	} {
+		if h[1] != "" {
+			r.Headers = r.Headers.Set([]byte(h[0]), []byte(h[1]))
+		}
+	}
+	block.AddRecord(&r)
+	return block
 }
 
 func runKey(topic uint64, partition int32, group string) string {
@@ -175,25 +184,25 @@ func (d *DeadLetters) tryEndRuns(ctx context.Context, topic bus.Topic, group str
 	return nil
 }
 
-// Retry appends the oldest dead letters of a queue to the partitions of the topic that they come from, and commits them
-// in the topic of dead letters as the group. It returns how many it has appended and how many are left. However often
-// it fails and is repeated, each is appended once.
+// Retry makes the oldest dead letters of a queue its jobs again, in the partitions that they come from, and commits
+// them in the topic of dead letters as the group. It returns their number, and how many are left. However often it
+// fails and is repeated, each comes back once.
 func (d *DeadLetters) Retry(
 	ctx context.Context, topic, dead bus.Topic, group string,
-) (appended int, left int64, err error) {
+) (retried int, left int64, err error) {
 	for partition := range dead.Partitions {
 		n, more, err := d.retry(ctx, topic, dead, group, partition)
 		if err != nil {
-			return appended, left, fmt.Errorf("retry the dead letters of %s/%d: %w", dead.Name, partition, err)
+			return retried, left, fmt.Errorf("retry the dead letters of %s/%d: %w", dead.Name, partition, err)
 		}
-		appended, left = appended+n, left+more
+		retried, left = retried+n, left+more
 	}
-	return appended, left, nil
+	return retried, left, nil
 }
 
 func (d *DeadLetters) retry(
 	ctx context.Context, topic, dead bus.Topic, group string, partition int32,
-) (appended int, left int64, err error) {
+) (retried int, left int64, err error) {
 	run, err := d.run(ctx, dead, partition, group) // this node has then applied everything in the partition
 	if err != nil {
 		return 0, 0, err
@@ -215,32 +224,38 @@ func (d *DeadLetters) retry(
 	if err != nil {
 		return 0, 0, err
 	}
-	targets, cursor := make(map[int32][]log.Record), frames.Records(next)
+	targets, cursor := make(map[int32][]work.Entry), frames.Records(next)
 	for range retryRecords {
 		r, ok := cursor.Next()
 		if !ok {
 			next = max(next, frames.Next()) // past hidden records
 			break
 		}
-		target := d.origin(&r, topic)
-		targets[target], next = append(targets[target], r), r.Offset+1
+		target, e := d.origin(&r, topic), work.EntryOf(&r)
+		e.DueMs, e.Letter = 0, work.Letter{Topic: dead.ID, Partition: partition, Offset: r.Offset}
+		text, _ := r.Headers.Get([]byte(offsetHeader))
+		if n, err := strconv.ParseUint(string(text), 10, 62); err == nil {
+			e.Offset = log.Offset(n)
+		}
+		targets[target], next = append(targets[target], e), r.Offset+1
 	}
 	if err := cursor.Err(); err != nil {
 		return 0, 0, err
 	}
+	q := work.Queue{Topic: topic.Name, TopicID: topic.ID, Group: group}
 	for target, letters := range targets {
 		key := fmt.Sprintf(bus.RetriedPrefix+"%d/%d/%d", dead.ID, partition, target)
-		n, err := bus.RetryMoving(ctx, func() (int, error) { return d.putBack(ctx, topic, target, key, run, letters) })
+		n, err := bus.RetryMoving(ctx, func() (int, error) { return d.putBack(ctx, q, target, key, run, letters) })
 		if err != nil {
-			return appended, 0, err
+			return retried, 0, err
 		}
-		appended += n
+		retried += n
 	}
 	if _, err = d.node.CommitGroup(ctx, g, next-1); err != nil {
-		return appended, 0, err
+		return retried, 0, err
 	}
 	left, err = d.node.Lag(dead.Name, p, next)
-	return appended, left, err
+	return retried, left, err
 }
 
 // origin returns the partition that a dead letter comes from. One without that header goes where other records
@@ -262,11 +277,11 @@ type progress struct {
 	Next log.Offset `json:"next"`
 }
 
-// putBack appends those of the dead letters to a partition that are not there yet, and returns their number.
+// putBack adds those of the dead letters to a partition of the queue that are not there yet, and returns their number.
 func (d *DeadLetters) putBack(
-	ctx context.Context, topic bus.Topic, target int32, key, run string, letters []log.Record,
+	ctx context.Context, q work.Queue, target int32, key, run string, letters []work.Entry,
 ) (int, error) {
-	p, err := d.node.AwaitPartition(ctx, topic.Name, target)
+	p, err := d.node.AwaitPartition(ctx, q.Topic, target)
 	if err == nil {
 		err = d.node.Confirm(ctx, p.Shard)
 	}
@@ -279,24 +294,17 @@ func (d *DeadLetters) putBack(
 		if err != nil {
 			break
 		}
-		var block log.Block
-		for _, r := range letters {
-			if done.Run != run || r.Offset >= done.Next {
-				r.Headers = withoutOrigin(r.Headers)
-				block.AddRecord(&r)
-			}
+		for len(letters) > 0 && done.Run == run && letters[0].Letter.Offset < done.Next {
+			letters = letters[1:]
 		}
-		if block.Count == 0 {
+		if len(letters) == 0 {
 			return 0, nil
 		}
-		value := fmt.Appendf(nil, `{"run":%q,"next":%d}`, run, letters[len(letters)-1].Offset+1)
-		_, err = d.node.Transact(ctx, bus.Txn{
-			Shard: p.Shard, Fence: &bus.Fence{Key: key, Version: at.Version},
-			Appends: []bus.Append{{Topic: topic.Name, Partition: target, Block: block}},
-			Puts:    []bus.Doc{{Key: key, Value: value, TTLMs: runMs}},
-		})
+		value := fmt.Appendf(nil, `{"run":%q,"next":%d}`, run, letters[len(letters)-1].Letter.Offset+1)
+		err = d.node.Requeue(ctx, q, target, p.Shard, letters,
+			bus.Doc{Key: key, Version: at.Version, Value: value, TTLMs: runMs})
 		if err == nil {
-			return block.Count, nil
+			return len(letters), nil
 		}
 		if bus.IsFenced(err) {
 			err = ctx.Err()
@@ -305,14 +313,16 @@ func (d *DeadLetters) putBack(
 	return 0, err
 }
 
-// withoutOrigin returns the headers that the record had before it became a dead letter.
-func withoutOrigin(headers log.Headers) (own log.Headers) {
-	for name, value := range headers.All() {
+// Restored returns a dead letter with the offset and the headers that the record had.
+func Restored(letter log.Record, offset log.Offset) log.Record {
+	var own log.Headers
+	for name, value := range letter.Headers.All() {
 		switch string(name) {
-		case partitionHeader, offsetHeader, attemptsHeader:
+		case partitionHeader, offsetHeader, attemptsHeader, reasonHeader:
 		default:
 			own = own.Append(name, value)
 		}
 	}
-	return own
+	letter.Offset, letter.Headers = offset, own
+	return letter
 }

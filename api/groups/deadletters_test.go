@@ -12,6 +12,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
+	"leat/log/bus/work"
 	"leat/queries/querytest/fakebus"
 )
 
@@ -66,9 +67,28 @@ func (f *fakeLetters) Append(_ context.Context, a bus.Append) (bus.Appended, err
 	return bus.Appended{}, f.AppendBlock(a.Topic, 0, a.Block)
 }
 
-func (f *fakeLetters) EndLeases(_ context.Context, _ bus.GroupOffset, s bus.Settlement) (int, error) {
-	f.settled += len(s.Records)
-	return len(s.Records), nil
+func (f *fakeLetters) Exchange(_ context.Context, x work.Exchange) (work.Exchanged, error) {
+	f.settled += len(x.Ended)
+	return work.Exchanged{Settled: len(x.Ended)}, nil
+}
+
+// Requeue appends the records that a worker would get, so that the transaction covers them.
+func (f *fakeLetters) Requeue(ctx context.Context, q work.Queue, p int32, shard uint64, letters []work.Entry, doc bus.Doc) error {
+	var block log.Block
+	for _, e := range letters {
+		frames, err := f.Read(q.Topic+".g.dead", e.Letter.Partition, e.Letter.Offset, 1, nil)
+		if err != nil {
+			return err
+		}
+		cursor := frames.Records(e.Letter.Offset)
+		letter, _ := cursor.Next()
+		block.AddRecord(new(Restored(letter, e.Offset)))
+	}
+	_, err := f.Transact(ctx, bus.Txn{
+		Shard: shard, Fence: &bus.Fence{Key: doc.Key, Version: doc.Version}, Puts: []bus.Doc{doc},
+		Appends: []bus.Append{{Topic: q.Topic, Partition: p, Block: block}},
+	})
+	return err
 }
 
 // contents returns the records of all partitions of a topic, each with its partition, key, value and headers, sorted.
@@ -111,9 +131,9 @@ func TestDeadLetters(t *testing.T) {
 			t.Fatal(err)
 		}
 		topic, _ := node.Topic("t")
-		bury := func(p int32, failed []Failed) {
+		bury := func(failed []Failed) {
 			t.Helper()
-			if err := dead.Bury(t.Context(), topic, "g", p, failed); err != nil {
+			if err := dead.Bury(t.Context(), topic, "g", "t.g.dead", failed); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -122,9 +142,10 @@ func TestDeadLetters(t *testing.T) {
 			var failed []Failed
 			for offset := range log.Offset(1 + r.IntN(20)) {
 				f := Failed{Record: log.Record{Offset: offset, Key: []byte("k"), Value: fmt.Append(nil, offset)}, Attempts: 1 + r.IntN(3)}
+				f.Job = work.Job{Partition: p, Offset: offset}
 				headers := map[string]string{}
 				if r.IntN(2) == 0 {
-					f.Headers, headers["source"] = f.Headers.Set([]byte("source"), []byte("web")), "web"
+					f.Record.Headers, headers["source"] = f.Record.Headers.Set([]byte("source"), []byte("web")), "web"
 				}
 				failed = append(failed, f)
 				want = append(want, fmt.Sprintf("%d k %d %v", p, offset, headers))
@@ -133,13 +154,13 @@ func TestDeadLetters(t *testing.T) {
 				headers["leat-attempts"] = fmt.Sprint(f.Attempts)
 				letters = append(letters, fmt.Sprintf("0 k %d %v", offset, headers))
 			}
-			bury(p, failed)
-			bury(p, failed) // the leases were not ended
+			bury(failed)
+			bury(failed) // the leases were not ended
 			if r.IntN(2) == 0 {
 				if err := dead.EndRuns(t.Context(), topic, "g", 0, 1, 2); err != nil {
 					t.Fatal(err)
 				}
-				bury(p, failed[:1])
+				bury(failed[:1])
 				want, letters = append(want, want[len(want)-len(failed)]), append(letters, letters[len(letters)-len(failed)])
 			}
 		}
@@ -175,7 +196,7 @@ func TestRepeatedHeaders(t *testing.T) {
 	t.Parallel()
 	own := log.Headers(nil).Append([]byte("h"), []byte("1")).Append([]byte("h"), []byte("2"))
 	letter := slices.Clone(own).Set([]byte(partitionHeader), []byte("0"))
-	if back := withoutOrigin(letter); !slices.Equal(back, own) {
+	if back := Restored(log.Record{Headers: letter}, 0).Headers; !slices.Equal(back, own) {
 		t.Errorf("the headers %q became %q", own, back)
 	}
 }
@@ -192,7 +213,7 @@ func TestAttributesOfLetters(t *testing.T) {
 	said := log.AppendAttributes(nil, log.Origin{TimestampMs: 7, EmptyValue: true, NullHeaders: []int{0}})
 	sent := log.Record{Key: []byte("k"), Headers: log.Headers(nil).Append([]byte("h"), nil), Attributes: said}
 	dead := NewDeadLetters(f)
-	if err := dead.Bury(t.Context(), topic, "g", 0, []Failed{{Record: sent, Attempts: 1}}); err != nil {
+	if err := dead.Bury(t.Context(), topic, "g", "t.g.dead", []Failed{{Record: sent, Attempts: 1}}); err != nil {
 		t.Fatal(err)
 	}
 	f.retry(t, dead, topic)
@@ -233,7 +254,7 @@ func TestRetryOmitsAbortedLetters(t *testing.T) {
 	t.Parallel()
 	node := &fakeLetters{Bus: fakebus.New(), committed: map[bus.GroupOffset]log.Offset{}}
 	topic, _ := node.CreateTopic(t.Context(), "t", 1)
-	dead, _ := node.CreateTopic(t.Context(), DeadTopic("t", "g"), 1)
+	dead, _ := node.CreateTopic(t.Context(), "t.g.dead", 1)
 	for _, commit := range []bool{true, false} {
 		end, err := node.Begin("id", dead.Name, 0, slices.Repeat([][]byte{{'x'}}, retryRecords+1)...)
 		if err != nil {

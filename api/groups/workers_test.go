@@ -10,6 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/log/bus/work"
 )
 
 // fakeQueue is a queue of one partition, whose records are leased forever.
@@ -44,11 +45,21 @@ func (f *fakeQueue) Wait(_ string, _ int32, after log.Offset) (<-chan struct{}, 
 	return f.arrived, nil
 }
 
-func (f *fakeQueue) Leasable(_ bus.GroupOffset, limit int) (int, int64, error) {
+func (f *fakeQueue) Claim(d work.Demand) (*work.Claim, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.looks++
-	return min(f.leasable, limit), f.dueMs, nil
+	c := &work.Claim{Jobs: min(f.leasable, d.Limit), DueMs: f.dueMs}
+	if f.leasable -= c.Jobs; c.Jobs > 0 {
+		c.Parts = []work.Part{{Jobs: c.Jobs}}
+	}
+	return c, nil
+}
+
+func (f *fakeQueue) Release(c *work.Claim, used bool) {
+	if c != nil && !used {
+		f.locked(func() { f.leasable += c.Jobs })
+	}
 }
 
 // add appends records, or makes leased ones available again.
@@ -59,8 +70,6 @@ func (f *fakeQueue) add(n int) {
 	close(f.arrived)
 	f.arrived = make(chan struct{})
 }
-
-func (f *fakeQueue) lease() { f.locked(func() { f.leasable-- }) }
 
 // locked calls a function that uses the fields, which a timer of the workers may read at any time.
 func (f *fakeQueue) locked(use func()) {
@@ -77,7 +86,7 @@ func TestWorkersCalled(t *testing.T) {
 		all := NewWorkers(node)
 		var waiting []*Worker
 		for range 100 {
-			waiting = append(waiting, all.Wait("t", "g"))
+			waiting = append(waiting, all.Wait(work.Demand{Limit: 1}))
 		}
 		called := func(n int) (now []*Worker) {
 			t.Helper()
@@ -91,18 +100,19 @@ func TestWorkersCalled(t *testing.T) {
 		first := called(1)
 		node.add(2) // while the first one has not leased its record yet
 		for _, w := range slices.Concat(first, called(2)) {
-			node.lease()
-			w.Finish()
+			if c := w.Finish(); c == nil || c.Jobs != 1 {
+				t.Errorf("a worker is called with %+v", c)
+			}
 		}
 		called(0)
 		node.add(1)
-		called(1)[0].Finish() // it has lost its client
+		node.Release(called(1)[0].Finish(), false) // it has lost its client
 		for range 3 {
 			waiting[5].Finish() // it does not wait any longer
 			waiting = slices.Delete(waiting, 5, 6)
 		}
+		all.Expect(work.Queue{}, 0)
 		next := called(1)[0]
-		node.lease()
 		next.Finish()
 
 		node.locked(func() { node.looks = 0 })
@@ -113,16 +123,15 @@ func TestWorkersCalled(t *testing.T) {
 			}
 			node.dueMs = 20
 		})
-		all.Returned("t", "g")
+		all.Expect(work.Queue{}, 0)
 		synctest.Wait()
 		node.locked(func() { node.leasable, node.dueMs = 1, 0 }) // the lease ends
 		time.Sleep(20 * time.Millisecond)
 		next = called(1)[0]
-		node.lease()
 		next.Finish()
 
 		node.locked(func() { node.deleted = true })
-		all.Returned("t", "g")
+		all.Expect(work.Queue{}, 0)
 		for _, w := range called(len(waiting)) {
 			w.Finish()
 		}

@@ -27,11 +27,13 @@ const (
 	List   // of objects
 	Texts  // an array of strings
 	Nested // an object
+	Wholes // an array of whole numbers
 )
 
 func (k Kind) String() string {
 	return [...]string{
 		"a string", "a whole number", "true or false", "an array of objects", "an array of strings", "an object",
+		"an array of whole numbers",
 	}[k]
 }
 
@@ -90,12 +92,15 @@ func (m Members) required(o *Object) error {
 func (m Members) JSONSchema() map[string]any {
 	properties, required := make(map[string]any), []any{}
 	for i := range m {
-		schema := map[string]any{"type": [...]string{"string", "integer", "boolean", "array", "array", ""}[m[i].kind]}
+		types := [...]string{"string", "integer", "boolean", "array", "array", "", "array"}
+		schema := map[string]any{"type": types[m[i].kind]}
 		switch m[i].kind {
 		case List:
 			schema["items"] = m[i].elements.JSONSchema()
 		case Texts:
 			schema["items"] = map[string]any{"type": "string"}
+		case Wholes:
+			schema["items"] = map[string]any{"type": "integer"}
 		case Nested:
 			schema = m[i].elements.JSONSchema()
 		}

@@ -69,3 +69,19 @@ func (a *Admitter) peerRoom(other *members.Remote, cause fsm.Cause) (room memory
 	room.limit += headroomFor(cause, r.Total)
 	return room, true
 }
+
+// MetadataLeft returns a shard's share of the free memory for metadata, in bytes, on the node that has least. It leaves
+// out the headroom.
+func (a *Admitter) MetadataLeft(shard uint64) int64 {
+	left := func(r memoryRoom) int64 {
+		r.limit -= headroomFor(fsm.NewMetadata, r.total)
+		return max(0, r.share(fsm.Growth{Cause: fsm.NewMetadata}))
+	}
+	least := left(a.localRoom(fsm.NewMetadata))
+	for _, other := range a.peers.Members().OthersIn(shard) {
+		if room, known := a.peerRoom(other, fsm.NewMetadata); known {
+			least = min(least, left(room))
+		}
+	}
+	return least
+}

@@ -10,6 +10,7 @@ import (
 	"leat/cluster/state"
 	"leat/log"
 	"leat/log/bus"
+	"leat/log/bus/work"
 )
 
 // TestFormat holds the bytes of every command as command.go has them, and reads them back.
@@ -32,6 +33,17 @@ func TestFormat(t *testing.T) {
 		Partitions: []state.PartitionID{id},
 	}
 	group := state.GroupID{PartitionID: id, Group: "g"}
+	exchange := Exchange{work.Exchange{
+		Queue: work.Queue{TopicID: 300, Group: "g"}, LeaseMs: 1000, MaxAttempts: 5, Ordered: true,
+		Outcome: work.Failed, DelaysMs: []int64{7}, Ended: []work.Job{{Partition: 2, Offset: 3, Copy: 1, Attempt: 2, Lease: 9}},
+		Parts: []work.Part{{
+			Partition: 2, Jobs: 1, From: 10, Claimed: 11, To: 12, Entries: []work.Entry{{Offset: 10}, {Offset: 11, DueMs: 300, Key: 5}},
+		}},
+	}}
+	requeue := Requeue{
+		ID: group, Fence: Fence{"k", 4}, Value: []byte("v"), TTLMs: 7,
+		Entries: []work.Entry{{Offset: 3, Key: 5, Letter: work.Letter{Topic: 9, Partition: 1, Offset: 2}}},
+	}
 	for _, c := range []struct {
 		name    string
 		command []byte
@@ -90,9 +102,17 @@ func TestFormat(t *testing.T) {
 			func(r *wire.Reader) any { return DecodeLease(r) }, Lease{ID: group, End: 300, Limit: 9, ForMs: 1000},
 		},
 		{
-			"settle", (&Settle{ID: group, Outcome: Failed, DelayMs: 7, Records: []Settled{{3, 1}, {4, 0}}}).Encode(nil),
+			"settle", (&Settle{ID: group, Outcome: work.Failed, DelayMs: 7, Records: []Settled{{3, 1}, {4, 0}}}).Encode(nil),
 			"0e0c000000ac020201670107020301" + "0400", func(r *wire.Reader) any { return DecodeSettle(r) },
-			Settle{ID: group, Outcome: Failed, DelayMs: 7, Records: []Settled{{3, 1}, {4, 0}}},
+			Settle{ID: group, Outcome: work.Failed, DelayMs: 7, Records: []Settled{{3, 1}, {4, 0}}},
+		},
+		{
+			"exchange", exchange.Encode(nil), "331f000000ac020167e8070501010107" + "010203010209" + "010201" + "0a0b0c" + "02" + "000000" + "01ac0205",
+			func(r *wire.Reader) any { return DecodeExchange(r) }, exchange,
+		},
+		{
+			"requeue", requeue.Encode(nil), "3411000000ac02020167016b04017607" + "01" + "0305" + "090102",
+			func(r *wire.Reader) any { return DecodeRequeue(r) }, requeue,
 		},
 		{
 			"create topic", EncodeCreateTopic(nil, state.Topic{Name: "orders", Shards: []uint64{2, 3}}), "030b000000066f726465727300020203",

@@ -23,6 +23,7 @@ import (
 	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
+	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/internal/tick"
 	"leat/log"
@@ -53,6 +54,7 @@ type Config struct {
 	Disk       *disk.Space
 	Memory     *memory.Budget
 	Logger     *slog.Logger
+	Require    func(context.Context, feature.Feature) error // fails if the version of the cluster lacks the feature
 }
 
 // Transactor atomically changes documents and trims partitions in one shard.

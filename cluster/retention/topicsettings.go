@@ -69,12 +69,17 @@ func (s *Storage) tryChange(
 	changed := old
 	changed.Named = make(bus.NamedSettings)
 	maps.Copy(changed.Named, old.Named)
+	changed.Queues = maps.Clone(old.Queues)
 	if err := change(&changed); err != nil {
 		return err
 	}
-	affectsAppends := !maps.Equal(changed.Named, old.Named) || !changed.Intake.Equal(old.Intake)
-	if changed.Retention == old.Retention && changed.Tiering == old.Tiering && !affectsAppends {
+	affectsCalls := !maps.Equal(changed.Named, old.Named) || !changed.Intake.Equal(old.Intake) ||
+		!maps.EqualFunc(changed.Queues, old.Queues, bus.QueueSettings.Equal)
+	if changed.Retention == old.Retention && changed.Tiering == old.Tiering && !affectsCalls {
 		return nil
+	}
+	if err := s.CheckVersion(ctx, changed); err != nil {
+		return err
 	}
 	if t != nil && (t.Owned || t.Mirrored) && !changed.Intake.Equal(old.Intake) {
 		return bus.OwnedError(t.Name, bus.NoIntake)
@@ -88,11 +93,12 @@ func (s *Storage) tryChange(
 			return err
 		}
 	}
-	if version, err = writeSettings(ctx, s.config.Documents, key, changed, version); err != nil {
+	removed := s.removedQueues(key, changed.Queues)
+	if version, err = writeSettings(ctx, s.config.Documents, key, changed, version, removed...); err != nil {
 		return err
 	}
-	// Wait for the change to reach all nodes, because each validates appends against these settings.
-	if affectsAppends {
+	// Wait for the change to reach all nodes, because each applies these settings to the calls of its clients.
+	if affectsCalls {
 		s.config.Router.AwaitMetadata(ctx)
 	}
 	switch {
@@ -113,14 +119,14 @@ func (s *Storage) tryChange(
 }
 
 // writeSettings replaces the settings under key if they still have a version. It returns their new version, which is 0
-// for the default settings.
+// for the default settings. removed has further documents to delete.
 func writeSettings(
-	ctx context.Context, to Transactor, key string, settings bus.TopicSettings, version uint64,
+	ctx context.Context, to Transactor, key string, settings bus.TopicSettings, version uint64, removed ...string,
 ) (uint64, error) {
 	// The change is allowed on a full disk, because shortening the retention is how space is freed.
 	txn := bus.Txn{Shard: bus.MetaShard, Fence: &bus.Fence{Key: key, Version: version}, Frees: true}
 	docs := settingsDocs(settings)
-	txn.Deletes = []string{key, key + namedSuffix, key + intakeSuffix}
+	txn.Deletes = append([]string{key, key + namedSuffix, key + intakeSuffix}, removed...)
 	for _, d := range docs {
 		txn.Puts = append(txn.Puts, bus.Doc{Key: key + d.Key, Value: d.Value})
 		txn.Deletes = slices.DeleteFunc(txn.Deletes, func(deleted string) bool { return deleted == key+d.Key })
@@ -136,8 +142,8 @@ func writeSettings(
 }
 
 // settingsDocs encodes a topic's settings as documents. It returns none for default settings. Otherwise it returns the
-// retention policy, followed by Named and Intake unless they are empty. The returned keys are suffixes, which the
-// caller appends to the key of the policy.
+// retention policy, followed by Named, Intake and Queues unless they are empty. The returned keys are suffixes, which
+// the caller appends to the key of the policy.
 func settingsDocs(settings bus.TopicSettings) []proposal.Put {
 	// Numbers and strings can always be encoded.
 	policy, _ := json.Marshal(policyDocument{settings.Retention, settings.Tiering})
@@ -150,6 +156,7 @@ func settingsDocs(settings bus.TopicSettings) []proposal.Put {
 		intake, _ := json.Marshal(settings.Intake)
 		docs = append(docs, proposal.Put{Key: intakeSuffix, Value: intake})
 	}
+	docs = append(docs, queueDocs(settings.Queues)...)
 	if len(docs) == 1 && settings.Retention == (bus.Retention{}) && settings.Tiering == (bus.Tiering{}) {
 		return nil
 	}
@@ -201,6 +208,9 @@ func (s *Storage) readSettings(key string) (settings bus.TopicSettings, version 
 			return settings, 0, err
 		}
 		if settings.Intake, _, err = readSettingsDoc[bus.Intake](s, key+intakeSuffix); err != nil {
+			return settings, 0, err
+		}
+		if settings.Queues, err = s.readQueues(key); err != nil {
 			return settings, 0, err
 		}
 		if now, _ := s.shards.Meta().Store.Doc(key); now.Version == version {

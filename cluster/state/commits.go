@@ -1,8 +1,6 @@
 package state
 
 import (
-	"math"
-
 	"leat/cluster/internal/wire"
 	"leat/log"
 )
@@ -54,11 +52,11 @@ func (o Commit) Apply(s *State) {
 		s.usage[Metadata] -= had.memory()
 	}
 	s.noteBytes += o.Note.size() - had.note.size()
-	last := o.Offset
 	if o.Offset < 0 || ok && had.offset > o.Offset {
-		last = math.MaxInt64
+		s.queues.drop(o.ID)
+	} else {
+		s.queues.commit(o.ID, o.Offset)
 	}
-	s.leases.remove(o.ID, last)
 }
 
 // AppendCommit appends the fields of a commit, with or without a note.
@@ -92,7 +90,7 @@ func (o DeleteCommit) Apply(s *State) {
 		s.usage[Metadata] -= had.memory()
 	}
 	s.noteBytes -= had.note.size()
-	s.leases.remove(o.ID, math.MaxInt64)
+	s.queues.drop(o.ID)
 	DropPending(o).Apply(s)
 }
 

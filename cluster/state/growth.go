@@ -55,7 +55,15 @@ func (e Estimator) Commit(c Commit) int64 {
 
 // Leases returns the growth for leasing up to limit records before the offset end.
 func (e Estimator) Leases(id GroupID, end log.Offset, limit int) int64 {
-	return int64(min(limit, e.state.Groups().Fresh(id, end))) * leaseBytes
+	return int64(min(limit, e.state.Windows().Fresh(id, end))) * JobBytes
+}
+
+// Jobs returns the growth for adding jobs to a queue, which may have yet to begin.
+func (e Estimator) Jobs(id GroupID, jobs int) int64 {
+	if e.state.queues.find(id).number == 0 {
+		return int64(jobs)*JobBytes + queueBytes
+	}
+	return int64(jobs) * JobBytes
 }
 
 // Import returns the memory of the documents that the operations of an Import write, and of those that they replace.

@@ -22,7 +22,7 @@ type View struct {
 	topics      sortedMap[*Topic]
 	partitions  []partitionView
 	groups      tree[groupOffset]
-	leases      leases
+	queues      queues
 	producers   ProducerSet
 	slots       Slots
 	docs        sortedMap[storedDoc]
@@ -39,7 +39,7 @@ func (s *State) Freeze() *View {
 	v := &View{
 		logTimeMs: s.logTimeMs, lastTopic: s.lastTopic, docVersion: s.docVersion,
 		gaps: s.gaps, recordsGaps: s.recordsGaps,
-		topics: copyMap(s.topics), groups: copyTree(s.groups), leases: s.leases.freeze(),
+		topics: copyMap(s.topics), groups: copyTree(s.groups), queues: s.queues.freeze(),
 		producers: ProducerSet{all: copyTree(s.Producers.all)},
 		slots:     Slots{count: s.Slots.count, known: s.Slots.All()},
 		docs:      copyMap(s.docs), expired: copyMap(s.expired),
@@ -82,10 +82,7 @@ func (v *View) Image(pieceBytes int, emit func(piece []byte) error) error {
 		w.piece = Commit{ID: g.id, Offset: g.offset, Note: g.note}.Append(w.piece)
 		return w.full()
 	})
-	v.leases.scan(func(id GroupID, r Record) bool { // after the commits, which remove them
-		w.piece = Lease{ID: id, Record: r}.Append(w.piece)
-		return w.full()
-	})
+	v.queues.image(&w, func(PartitionID) bool { return true })
 	v.docs.Scan(func(_ string, d storedDoc) bool {
 		w.piece = append(append(w.piece, tagPut), d...)
 		return w.full()

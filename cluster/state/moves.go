@@ -85,12 +85,7 @@ func (v *View) Export(ids []PartitionID, pieceBytes int, emit func(piece []byte)
 		}
 		return w.full()
 	})
-	v.leases.scan(func(id GroupID, r Record) bool {
-		if wanted[id.PartitionID] {
-			w.piece = Lease{ID: id, Record: r}.Append(w.piece)
-		}
-		return w.full()
-	})
+	v.queues.image(&w, func(id PartitionID) bool { return wanted[id] })
 	return w.flush()
 }
 

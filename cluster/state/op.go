@@ -3,7 +3,6 @@ package state
 import (
 	"encoding/binary"
 	"fmt"
-	"math"
 	"slices"
 	"unsafe"
 
@@ -48,6 +47,9 @@ import (
 //	33 gaps      topic (0 = of the shard), partition, n, n × (from, length)
 //	34 object    topic, partition, prefix, random, base, end, bytes, footer bytes, raw bytes, append time, timestamp
 //	35 timed key as key, until
+//	36 cursor    topic, partition, group, next, copies, skipped, unreported
+//	37 job       topic, partition, group, offset, copy, flags (1 byte), due, attempt, lease [, key (8 bytes)] [, letter]
+//	38 unjob     topic, partition, group, offset, copy
 //
 // A state record of the shard's state log is the operations of one or more raft
 // entries, back to back.
@@ -87,6 +89,9 @@ const (
 	tagGaps
 	tagListObject
 	tagTimedKey
+	tagCursor
+	tagJob
+	tagRemoveJob
 )
 
 // Op is a validated change of the state: applying it cannot fail.
@@ -122,12 +127,6 @@ type Trim struct {
 type DeleteGroup struct {
 	Topic uint64
 	Group string
-}
-
-// Lease records that a work queue has leased a record, or that the record waits for another attempt or is acknowledged.
-type Lease struct {
-	ID GroupID
-	Record
 }
 
 // Remember adds an idempotency key.
@@ -239,9 +238,9 @@ func (s *State) forget(topic uint64, gone func(PartitionID) bool) {
 	for _, g := range offsets {
 		DeleteCommit{g.id}.Apply(s)
 	}
-	for _, id := range slices.Collect(s.leases.queuesOf(topic)) {
+	for _, id := range slices.Collect(s.queues.of(topic)) {
 		if gone(id.PartitionID) {
-			s.leases.remove(id, math.MaxInt64)
+			s.queues.drop(id)
 		}
 	}
 }
@@ -252,33 +251,10 @@ func (o Trim) Append(dst []byte) []byte {
 
 func (o Trim) Apply(s *State) {
 	if p := s.partitions[o.ID]; p != nil {
+		s.skipDeleted(o.ID, o.First)
 		p.First = max(p.First, o.First)
 		s.replaceSpans(&p.txns.hidden, p.txns.hidden.trimmed(p.First))
 		s.unlistTrimmed(p)
-	}
-}
-
-func (o Lease) Append(dst []byte) []byte {
-	dst = AppendGroupID(append(dst, tagLease), o.ID)
-	untilMs := o.UntilMs
-	if untilMs == Acknowledged {
-		untilMs = 0
-	}
-	return wire.AppendUint(wire.AppendUint(wire.AppendUint(dst, o.Offset), o.Attempt), untilMs)
-}
-
-func readLease(r *wire.Reader) Lease {
-	o := Lease{ID: ReadGroupID(r)}
-	o.Offset, o.Attempt, o.UntilMs = log.Offset(r.Uint()), int(r.Uint()), int64(r.Uint())
-	if o.UntilMs == 0 {
-		o.UntilMs = Acknowledged
-	}
-	return o
-}
-
-func (o Lease) Apply(s *State) {
-	if committed, ok := s.Groups().Committed(o.ID); !ok || o.Offset > committed {
-		s.leases.set(o.ID, o.Record)
 	}
 }
 
@@ -409,6 +385,12 @@ func decodeOp(src []byte) (Op, []byte, error) {
 		op = DeleteCommit{ID: ReadGroupID(r)}
 	case tagLease:
 		op = readLease(r)
+	case tagCursor:
+		op = readSetCursor(r)
+	case tagJob:
+		op = readSetJob(r)
+	case tagRemoveJob:
+		op = RemoveJob{ReadGroupID(r), ReadJobID(r)}
 	case tagKey, tagTimedKey:
 		op = readRemember(r, src[0] == tagTimedKey)
 	case tagDelete:

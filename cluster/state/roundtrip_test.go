@@ -9,6 +9,7 @@ import (
 	"leat/cluster/state/statetest"
 	"leat/log"
 	"leat/log/bus"
+	"leat/log/bus/work"
 )
 
 // everyOp returns operations of all kinds. They leave something in each part of a State, and several entries in each list.
@@ -36,6 +37,13 @@ func everyOp() []Op {
 		Commit{group("x"), 1, nil}, DeleteCommit{group("x")}, Commit{group("y"), 1, nil}, DeleteGroup{a.Topic, "y"},
 		Lease{group("plain"), Record{5, 2, 7000}}, Lease{group("plain"), Record{6, 1, Acknowledged}},
 		Lease{group("queue"), Record{3, 1, 6000}},
+		Lease{group("jobs"), Record{3, 1, 6000}}, Lease{group("jobs"), Record{4, 1, Acknowledged}},
+		SetCursor{group("jobs"), Cursor{Next: 9, Copies: 1, Skipped: 3, Unreported: 2}},
+		SetJob{group("jobs"), Job{Offset: 5, DueMs: 7000, Key: 1 << 63, Attempt: 2, Lease: 17, Last: true, Dead: true}},
+		SetJob{group("jobs"), Job{Offset: 6, Key: 1 << 63, State: Waiting}},
+		SetJob{group("jobs"), Job{Offset: 7, Key: 8}}, SetJob{group("jobs"), Job{Offset: 8, Key: 8, State: Waiting}},
+		SetJob{group("jobs"), Job{Offset: 1, Copy: 1, State: Scheduled, Letter: work.Letter{Topic: 9, Offset: 4, Partition: 2}}},
+		RemoveJob{group("jobs"), JobID{Offset: 7}},
 
 		Put{"kept", Doc{[]byte("1"), 1, 10, 20, 0}}, Put{"expiring", Doc{[]byte("2"), 2, 10, 20, nowMs + 1}},
 		Put{"expired", Doc{Version: 3, ExpiresMs: 100}}, Expired{"imported", 200},
@@ -108,7 +116,7 @@ func TestRoundTrips(t *testing.T) {
 			if err := s.Freeze().Export(s.Partitions(), 1, imported.Replay); err != nil {
 				t.Fatal(err)
 			}
-			expectSameFields(t, imported, s, ".partitions", ".Producers", ".groups", ".leases", ".pending", ".txnRanges")
+			expectSameFields(t, imported, s, ".partitions", ".Producers", ".groups", ".queues", ".pending", ".txnRanges")
 		}
 	})
 }

@@ -116,7 +116,7 @@ type State struct {
 	noteBytes       int64 // of the metadata in groups and in pending offsets
 	pending         int   // see Groups.Pending
 	txnRanges       int   // see TxnRanges
-	leases          leases
+	queues          queues
 	docs            sortedMap[storedDoc]
 	docBytes        int64
 	docSweep        docSweep
@@ -152,7 +152,7 @@ func New() *State {
 		topicsByID:      make(map[uint64]*Topic),
 		partitions:      make(map[PartitionID]*Partition),
 		groups:          newTree(before),
-		leases:          newLeases(),
+		queues:          newQueues(),
 		Producers:       newProducerSet(),
 		Slots:           Slots{changed: newMap[uint64]()},
 		topics:          newMap[*Topic](),
@@ -224,7 +224,7 @@ func (s *State) topicsWith(wanted func(*Partition) bool) []uint64 {
 // HasFenced reports whether there are partitions whose MoveState is Fenced.
 func (s *State) HasFenced() bool { return s.fenced > 0 }
 
-// Groups returns the offsets and work queues of consumer groups.
+// Groups returns the offsets of consumer groups.
 func (s *State) Groups() Groups { return Groups{s} }
 
 // Key returns the entry of an idempotency key.

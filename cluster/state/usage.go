@@ -31,17 +31,23 @@ const (
 	topicBytes        = 300
 	offsetBytes       = 112
 	noteEntryBytes    = 32
-	leaseBytes        = 136
+	queueBytes        = 200
+	jobBytes          = 148
+	jobIndexBytes     = 52
 	txnRangeBytes     = 6
 	objectBytes       = 128
 )
+
+// JobBytes is the memory of a job with a key.
+const JobBytes = jobBytes + 2*jobIndexBytes
 
 // Usage returns the memory of the state. It takes constant time.
 func (s *State) Usage() Usage {
 	u := s.usage
 	u[Idempotency] += int64(s.Producers.all.Len()) * producerBytes
 	u[Metadata] += int64(s.topics.Len())*topicBytes + int64(len(s.partitions))*PartitionBytes + s.noteBytes +
-		int64(s.pending+s.leases.queues.Len())*offsetBytes + int64(s.leases.byOffset.Len())*leaseBytes +
+		int64(s.pending)*offsetBytes + int64(s.queues.all.Len())*queueBytes + int64(s.queues.jobs.Len())*jobBytes +
+		int64(s.queues.byTime.Len()+s.queues.byKey.Len())*jobIndexBytes +
 		int64(s.txnRanges)*txnRangeBytes + int64(s.objects)*objectBytes
 	return u
 }

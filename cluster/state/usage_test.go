@@ -69,6 +69,13 @@ func TestUsageMatchesHeap(t *testing.T) {
 		{"offsets with notes", Metadata, 5000, func(_ *State, i int) Op {
 			return Commit{ID: GroupID{id, fmt.Sprintf("%200d", i)}, Note: &Note{Metadata: strings.Repeat("x", 1000)}}
 		}},
+		{"jobs", Metadata, many, func(_ *State, i int) Op {
+			return SetJob{GroupID{id, "workers"}, Job{Offset: log.Offset(i), DueMs: someTimeMs, State: Scheduled}}
+		}},
+		{"jobs with keys", Metadata, many, func(_ *State, i int) Op {
+			return SetJob{GroupID{id, "workers"}, Job{Offset: log.Offset(i), Key: uint64(i+1) * 0x9e3779b97f4a7c15}}
+		}},
+		{"queues", Metadata, many, func(_ *State, i int) Op { return SetCursor{ID: GroupID{id, fmt.Sprint("group", i)}} }},
 		{"leases", Metadata, many, func(_ *State, i int) Op {
 			return Lease{ID: GroupID{id, "workers"}, Record: Record{Offset: log.Offset(i), UntilMs: someTimeMs}}
 		}},

@@ -39,6 +39,9 @@ var LastingKeys = Feature{Since: V09, Name: "idempotency keys that last five min
 // Intake are the settings of a topic that a node of the last release would ignore, see bus.Intake.
 var Intake = Feature{Since: V09, Name: "settings enforce_schema, key_field or webhook"}
 
+// Jobs are work queues with a cursor in place of a window, and all that depends on it.
+var Jobs = Feature{Since: V09, Name: "settings, delays, give_up or retries within a work queue"}
+
 // Meanings are the specs that a node of the last release refuses, or for which it computes other rows.
 var Meanings = Feature{Since: V09, Name: `running totals without a limit or "emit", percentages in quotes, ` +
 	`citext in specs, or "table": false on the right of a join`}

@@ -150,32 +150,11 @@ type GroupOffset struct {
 	TopicID   uint64 // if it is not 0, a commit fails with "unknown_topic" unless the topic has this ID
 }
 
-// GroupLag is how many records of a topic come after the commits of a group, in all partitions.
+// GroupLag is how many records of a topic a group has not finished, in all partitions.
 type GroupLag struct {
 	Topic, Group string
 	Records      int64
-}
-
-// Leased is a record that a work queue has handed out. Attempt counts how often, from 1; in a Settlement 0 is any.
-type Leased struct {
-	Offset  log.Offset
-	Attempt int
-}
-
-// Outcome is the result of a worker for leased records. The numbers agree with package proposal.
-type Outcome uint8
-
-const (
-	Processed Outcome = iota
-	Failed            // they can be leased again after a delay, and until then their worker can still settle them
-	Returned          // they did not reach the worker, so the attempt does not count
-)
-
-// Settlement ends the leases of records.
-type Settlement struct {
-	Outcome Outcome
-	DelayMs int64 // of Failed
-	Records []Leased
+	Skipped      int64 // jobs of its work queue that were deleted unfinished
 }
 
 // Doc is a document of the replicated key space. Version is the document's cas

@@ -10,6 +10,8 @@ type TopicSettings struct {
 	// Named has the settings that clients of Kafka's protocol have set, by their names in Kafka and with the text that the
 	// client sent. For a setting that is also a field of Retention, that field is what applies.
 	Named NamedSettings
+	// Queues has the settings of work queues, by group. They are Filled.
+	Queues map[string]QueueSettings
 }
 
 // NamedSettings maps the names of Kafka's topic settings to their values.

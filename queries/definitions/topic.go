@@ -32,7 +32,8 @@ type topicFile struct {
 	DeletionsMs int64  `json:"deletions_ms,omitempty"`
 	tierFields
 	intakeFields
-	Kafka bus.NamedSettings `json:"kafka,omitempty"`
+	Kafka  bus.NamedSettings            `json:"kafka,omitempty"`
+	Queues map[string]bus.QueueSettings `json:"queues,omitempty"` // by group
 }
 
 // topicSpec is the object of a topicFile.
@@ -58,7 +59,7 @@ func (s *site) topicText(name string) (string, error) {
 		Name: name, Partitions: t.Partitions, KeyHash: t.KeyHash.String(),
 		Cleanup: cmp.Or(own.Retention.Cleanup, bus.CleanupDelete), TTLMs: written(own.Retention.TTLMs),
 		MaxBytes: written(own.Retention.MaxBytes), DeletionsMs: own.Retention.DeletionsMs, Kafka: own.Named,
-		tierFields: tierFieldsOf(own.Tiering), intakeFields: intakeFieldsOf(own.Intake),
+		tierFields: tierFieldsOf(own.Tiering), intakeFields: intakeFieldsOf(own.Intake), Queues: own.Queues,
 	}), err
 }
 
@@ -87,6 +88,15 @@ func (in *reader) readTopic(f *File) error {
 	}
 	if err := t.checkTiering(); err != nil {
 		return err
+	}
+	for group, s := range t.Queues {
+		t.Queues[group] = s.Filled(t.Name, group)
+		if !bus.ValidTopic(group) {
+			return fmt.Errorf(`"queues": %.140q is not a valid group name`, group)
+		}
+		if dead := t.Queues[group].DeadTopic; in.Scope.has(Topic, t.Name) && !in.Scope.has(Topic, dead) {
+			return fmt.Errorf(`"queues": the dead topic %.140q does not begin with %q`, dead, in.Prefix)
+		}
 	}
 	in.add(&step{kind: Topic, name: t.Name, file: f, text: f.Text, object: t})
 	return nil
@@ -133,10 +143,14 @@ func (t *topicSpec) settings(cleanup bus.Cleanup, tiering bus.Tiering) bus.Topic
 		TTLMs: storedBound(t.TTLMs), MaxBytes: storedBound(t.MaxBytes), Cleanup: cleanup, DeletionsMs: t.DeletionsMs,
 	}}
 	t.setTiering(&own)
+	own.Queues = t.Queues
 	return own
 }
 
 func (t *topicSpec) apply(ctx context.Context, at *site) (result change.Redefined, _ error) {
+	if err := bus.CheckQueues(at.topics, t.Name, t.Queues); err != nil {
+		return result, fmt.Errorf(`"queues": %w`, err)
+	}
 	warnings, err := t.config.CheckKafka(t.settings("", bus.Tiering{}))
 	result.Warnings = warnings
 	if err != nil {

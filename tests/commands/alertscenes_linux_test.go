@@ -31,6 +31,7 @@ var alertScenes = []alertScene{
 	{"queries", playQueries, []string{
 		"LeatQueryFailed", "LeatQueryStateNearLimit", "LeatQueryRowsAreOverdue", "LeatSinkSkipsRows", "LeatSinkWaits",
 		"LeatGroupFallsBehind", "LeatTransactionStaysOpen", "LeatManyAbortedRanges", "LeatQueryLeavesOutRows",
+		"LeatQueueSkipsJobs",
 	}},
 	{"a lone node", playLoneNode, []string{
 		"LeatBackupIsOld", "LeatRecordsAreDamaged", "LeatNodeIsDown", "LeatClusterIsGone",
@@ -101,6 +102,9 @@ func playQueries(s *alertStage) {
 	}
 	_, err := c.Commit(ctx, "events", "billing", 0, 1)
 	s.check(err)
+	s.produce(c, "jobs", "first")
+	_, err = c.Queue("jobs", "mail").Configure(ctx, client.QueueSettings{})
+	s.check(err)
 	s.watch(n.URL)
 
 	status.Store(http.StatusServiceUnavailable)
@@ -128,7 +132,12 @@ func playQueries(s *alertStage) {
 	// The open transaction holds now() back before the row is due.
 	s.produce(c, "due", fmt.Sprintf(`{"at":%d}`, time.Now().Add(5*time.Second).UnixMilli()))
 	begin("due")
+	jobs := int64(1)
 	leaveOutRows := func() {
+		s.produce(c, "jobs", "next")
+		jobs++
+		_, err := c.DeleteBefore(ctx, "jobs", 0, jobs)
+		s.check(err)
 		s.produce(c, "events", `{"id":null}`, `{"id":null}`)
 		s.produce(c, "timed", `{"at":5000}`, `{"at":0}`, `{"at":"never"}`)
 	}
@@ -136,7 +145,7 @@ func playQueries(s *alertStage) {
 		`LeatQueryLeavesOutRows{query="seconds",rows="late"}`, `LeatQueryLeavesOutRows{query="seconds",rows="dead_lettered"}`,
 		`LeatQueryFailed{query="large"}`, `LeatQueryStateNearLimit{query="growing"}`, `LeatQueryRowsAreOverdue{query="timer"}`,
 		`LeatSinkSkipsRows{query="keys"}`, `LeatSinkWaits{query="hook"}`, `LeatGroupFallsBehind{group="billing"}`,
-		`LeatTransactionStaysOpen{topic="due"}`, "LeatManyAbortedRanges")
+		`LeatTransactionStaysOpen{topic="due"}`, "LeatManyAbortedRanges", `LeatQueueSkipsJobs{group="mail"}`)
 }
 
 // damage flips a bit of a text in the segments of a node, and reports whether they have it.

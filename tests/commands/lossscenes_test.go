@@ -207,8 +207,9 @@ var harmless = []string{
 	// They record what a consumer or a producer says about its own work.
 	"POST /broker/commit", "POST /broker/ack", "POST /broker/nack", "POST /broker/extend", "POST /broker/retry",
 	"DELETE /broker/consume/t/g", "POST /transactions/abort", "leat group commit", "leat queue ack", "leat queue extend",
-	"leat queue nack", "leat queue retry", "leat queue take", "leat transactions abort",
+	"leat queue nack", "leat queue retry", "leat queue take", "leat transactions abort", "POST /broker/queue/t/g",
 	// They change a setting, or stop and continue. A stopped topic of a source skips records only with allow_loss.
+	"PUT /broker/queue/t/g", "leat queue set",
 	"PUT /config", "DELETE /config", "PUT /config/s", "DELETE /config/s", "PUT /mode", "DELETE /mode", "PUT /mode/s",
 	"DELETE /mode/s", "leat schema config", "POST /queries/q/pause", "POST /queries/q/resume", "POST /sources/s/pause",
 	"POST /queries/q/retry", "leat query retry",

@@ -18,6 +18,7 @@ var (
 	anyTime         = regexp.MustCompile(`20[2-9]\d-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
 	anyElapsed      = regexp.MustCompile(`in [0-9.]+(ms|s|m\d+s)`)
 	anyVaryingField = regexp.MustCompile(`("?(?:batch_id|created_ms|elapsed_ms|lag_ms|state_bytes|state_memory_bytes|state_disk_bytes|results_bytes|late_bytes|dead_letter_bytes|epoch|generation|version|last_epoch_ms|updated_ms|time_ms)"?: ?)[0-9.]+`)
+	anyReceipt      = regexp.MustCompile(`"receipt": "[\w-]+"`)
 	anyVersion      = regexp.MustCompile(`leat \S+ (\(.*\) )?go\S+ \S+`)
 )
 
@@ -90,5 +91,6 @@ func (w *workspace) normalize(text string) string {
 	text = anyTime.ReplaceAllString(text, "2000-01-01T00:00:00Z")
 	text = anyElapsed.ReplaceAllString(text, "in 0s")
 	text = anyVersion.ReplaceAllString(text, "leat VERSION")
+	text = anyReceipt.ReplaceAllString(text, `"receipt": "RECEIPT"`)
 	return anyVaryingField.ReplaceAllString(text, "${1}0")
 }

@@ -124,6 +124,8 @@ func groupTrials() []routeTrial {
 		{request: "POST /broker/nack", body: leased(2, `,"delay_ms":60000`)},
 		{request: "GET /broker/topics/{topic}/groups", has: "billing"},
 		{request: "POST /broker/retry", body: `{"topic":"flights","group":"billing"}`},
+		{request: "POST /broker/queue/{topic}/{group}?limit=1", body: `{"ack":[]}`, has: `"count":1`},
+		{request: "PUT /broker/queue/{topic}/{group}", body: `{"ordered":true}`, has: `"ordered":true`},
 	}
 }
 

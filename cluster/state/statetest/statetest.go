@@ -15,7 +15,7 @@ import (
 // by images and by the state log.
 var localFields = []string{
 	"State.changes", "State.docSweep", "State.namespaceWrites", "Slots.changedAfter",
-	"leases.last", "queue.number", "lease.queue",
+	"queues.last", "queueRow.number", "jobRow.queue", "indexRow.queue",
 }
 
 // Describe returns a line for each field of a *state.State, and for each element of a collection. The lines are sorted,

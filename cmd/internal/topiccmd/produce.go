@@ -34,6 +34,7 @@ type produceOptions struct {
 	files          []string // the values of -f; "-" is the standard input
 	key            string
 	idempotencyKey string
+	delay          time.Duration
 	headers        []string // record headers from the command line, each of the form NAME=VALUE
 	envelope       bool
 	repartition    bool
@@ -131,6 +132,7 @@ func (p *produceOptions) register(c *cobra.Command) {
 	flags.StringArrayVarP(&p.files, "file", "f", nil, "file, folder or pattern to send, - for the standard input; can be repeated")
 	flags.StringVar(&p.key, "key", "", "key of the records; it also chooses the partition")
 	flags.StringVar(&p.idempotencyKey, "idempotency-key", "", "make the command safe to repeat")
+	cli.DurationVar(flags, &p.delay, "delay", 0, "time before work queues hand out the records")
 	flags.StringArrayVar(&p.headers, "header", nil, "header of the records, like source=web; can be repeated")
 	flags.BoolVar(&p.envelope, "envelope", false, "the lines have keys, headers and partitions of their records")
 	flags.BoolVar(&p.repartition, "repartition", false, "with --envelope: ignore the partitions of the lines, and choose them by key")
@@ -186,6 +188,7 @@ func splitHeader(header string) (name, value string) {
 // appended to the idempotency key. It is -1 when a single record is sent.
 func (p *produceOptions) options(batch int) client.ProduceOptions {
 	o := client.ProduceOptions{IdempotencyKey: p.idempotencyKey, Envelope: p.envelope, Repartition: p.repartition}
+	o.Delay = p.delay
 	for _, h := range p.headers {
 		name, value := splitHeader(h)
 		if o.Headers == nil {

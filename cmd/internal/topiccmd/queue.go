@@ -3,6 +3,7 @@ package topiccmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,27 +18,72 @@ import (
 func newQueue(s *cli.Session) *cobra.Command {
 	ack := newSettleCommand(s, "ack", "Acknowledge processed records",
 		"Acknowledge processed records: no worker receives them again.", client.Queue.Ack)
-	var delay time.Duration
-	nack := newSettleCommand(s, "nack", "Return records to the queue",
-		"Return records to the queue: a worker receives them again, at once or after --delay.",
+	var failure client.Failure
+	nack := newSettleCommand(s, "nack", "Return records to the queue, or give them up",
+		"Return records to the queue: a worker receives them again, after --delay or the backoff of the queue.\n"+
+			"At their last attempt, or with --give-up, they become dead letters.",
 		func(q client.Queue, ctx context.Context, jobs ...client.Job) (client.Settled, error) {
-			return q.Nack(ctx, delay, jobs...)
+			return q.Fail(ctx, failure, jobs...)
 		})
-	cli.DurationVar(nack.Flags(), &delay, "delay", 0, "time before a worker receives them again")
+	cli.DurationVar(nack.Flags(), &failure.Delay, "delay", 0, "time before a worker receives them again")
+	nack.Flags().BoolVar(&failure.GiveUp, "give-up", false, "make them dead letters now")
+	nack.Flags().StringVar(&failure.Reason, "reason", "", "why they have failed, for the header leat-reason")
+	nack.MarkFlagsMutuallyExclusive("delay", "give-up")
 	var lease time.Duration
 	extend := newSettleCommand(s, "extend", "Extend the leases of records",
 		"Extend the leases of records that need more time. The new leases last for --lease, counted from now.",
 		func(q client.Queue, ctx context.Context, jobs ...client.Job) (client.Settled, error) {
-			if lease < time.Millisecond {
-				return client.Settled{}, cli.Usagef("--lease has to be 1ms or more")
-			}
 			done, err := q.Extend(ctx, lease, jobs...)
 			return client.Settled(done), err
 		})
-	cli.DurationVar(extend.Flags(), &lease, "lease", 30*time.Second, "how long no other worker receives the records")
-	commands := []*cobra.Command{newQueueTake(s), ack, nack, extend, newQueueRetry(s)}
+	leaseFlag(extend, &lease)
+	commands := []*cobra.Command{newQueueTake(s), ack, nack, extend, newQueueRetry(s), newQueueSet(s)}
 	s.ClientFlags(commands...)
 	return cli.Group("queue", "Distribute the records of a topic among workers, one by one", commands...)
+}
+
+// leaseFlag adds the flag --lease to a command. Without it, lease is 0.
+func leaseFlag(c *cobra.Command, lease *time.Duration) {
+	cli.DurationVar(c.Flags(), lease, "lease", 0,
+		"how long no other worker receives the records (default: the setting of the queue, or 30s)")
+	run := c.RunE
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("lease") && *lease < time.Millisecond {
+			return cli.Usagef("--lease has to be 1ms or more")
+		}
+		return run(cmd, args)
+	}
+}
+
+func newQueueSet(s *cli.Session) *cobra.Command {
+	var settings client.QueueSettings
+	var lease time.Duration
+	var backoff []time.Duration
+	c := &cobra.Command{
+		Use:   "set TOPIC GROUP",
+		Short: "Replace the settings of a queue",
+		Long: `Replace all settings of a work queue: those without a flag get their defaults. TOPIC and the topic
+for dead letters are created if they are missing.`,
+		Example: "  leat queue set jobs mail --attempts 8 --backoff 1s,1m --ordered",
+		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			if settings.MaxAttempts < 1 || lease < time.Millisecond {
+				return cli.Usagef("--attempts has to be above 0, --lease 1ms or more")
+			}
+			settings.LeaseMs = lease.Milliseconds()
+			for _, pause := range backoff {
+				settings.BackoffMs = append(settings.BackoffMs, pause.Milliseconds())
+			}
+			done, err := c.Queue(args[0], args[1]).Configure(cmd.Context(), settings)
+			return s.PrintResponse(done.JSON(), err, output.Line("queue %s of %s: dead letters go to %s after %s",
+				args[1], args[0], done.Queue.DeadTopic, output.Plural(done.Queue.MaxAttempts, "attempt")))
+		}),
+	}
+	c.Flags().IntVar(&settings.MaxAttempts, "attempts", 5, "how often a record is handed out")
+	cli.DurationVar(c.Flags(), &lease, "lease", 30*time.Second, "how long no other worker receives a record")
+	c.Flags().DurationSliceVar(&backoff, "backoff", nil, "pauses after successive failures; the last one repeats")
+	c.Flags().StringVar(&settings.DeadTopic, "dead-topic", "", "topic for dead letters (default TOPIC.GROUP.dead)")
+	c.Flags().BoolVar(&settings.Ordered, "ordered", false, "hand out only the oldest unfinished record of each key")
+	return c
 }
 
 func newQueueTake(s *cli.Session) *cobra.Command {
@@ -49,18 +95,19 @@ func newQueueTake(s *cli.Session) *cobra.Command {
 them until the lease ends. Acknowledge each processed record with "leat queue ack", or ask for more
 time with "leat queue extend".
 
-A record that is not acknowledged in time is delivered again. After the number of deliveries in
---attempts, it is moved to the topic TOPIC.GROUP.dead.`,
+A record that is not acknowledged in time is delivered again. After its last attempt, it is moved to
+the topic TOPIC.GROUP.dead. "leat queue set" changes both.`,
 		Example: "  leat queue take flights mail\n  leat queue take flights mail --lease 10m -o json",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			if o.Limit < 1 || o.Attempts < 1 || o.Lease < time.Millisecond {
-				return cli.Usagef("--limit and --attempts have to be above 0, --lease 1ms or more")
+			if o.Limit < 1 || cmd.Flags().Changed("attempts") && o.Attempts < 1 {
+				return cli.Usagef("--limit and --attempts have to be above 0")
 			}
 			taken, err := takeJobs(cmd.Context(), c.Queue(args[0], args[1]), o)
 			if err != nil {
 				return err
 			}
 			noteHolds(s, taken.HeldBy...)
+			warnOfQueue(s, &taken)
 			for _, j := range taken.Jobs {
 				if j.Reason != "" {
 					s.Warn(fmt.Sprintf("record %d/%d is not decoded: %s", j.Partition, j.Offset, j.Reason))
@@ -71,18 +118,35 @@ A record that is not acknowledged in time is delivered again. After the number o
 	}
 	c.Flags().IntVar(&o.Limit, "limit", 1, "most records to take")
 	c.Flags().BoolVar(&o.Decode, "decode", false, "print Avro and Protobuf as JSON text")
-	c.Flags().IntVar(&o.Attempts, "attempts", 5, "how often a record is handed out")
-	cli.DurationVar(c.Flags(), &o.Lease, "lease", 30*time.Second, "how long no other worker receives the records")
+	c.Flags().IntVar(&o.Attempts, "attempts", 0,
+		"how often a record is handed out if the queue has no settings (default 5)")
+	leaseFlag(c, &o.Lease)
 	cli.DurationVar(c.Flags(), &o.Wait, "wait", 0, "how long to wait for a record")
 	return c
+}
+
+// warnOfQueue prints what a queue has lost, and why it hands out nothing.
+func warnOfQueue(s *cli.Session, taken *client.Taken) {
+	for _, text := range taken.Warnings {
+		s.Warn(text)
+	}
+	if taken.Skipped > 0 {
+		s.Warn("the queue has lost " + output.Plural(int(taken.Skipped), "unfinished record") + " to retention or deletion")
+	}
+	switch taken.Blocked {
+	case "window":
+		s.Warn("the queue is blocked: too many records of a partition are leased, or wait for their key")
+	case "memory":
+		s.Warn("the queue is blocked: it has no memory for more delayed records")
+	}
 }
 
 func newQueueRetry(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "retry TOPIC GROUP",
-		Short: "Put the dead letters of a queue back into its topic",
-		Long: `Put a work queue's dead letters back into TOPIC, with their original partitions, keys and headers.
-They are appended as new records, so all groups that read TOPIC receive them.
+		Short: "Hand out the dead letters of a queue again",
+		Long: `Hand out a work queue's dead letters again, with their original partitions, offsets, keys and headers.
+Nothing is appended to TOPIC, so its other readers do not notice.
 
 The dead letters also stay in the topic TOPIC.GROUP.dead. The command commits its progress there
 under the name GROUP, so you can repeat it after a failure.`,
@@ -95,7 +159,7 @@ under the name GROUP, so you can repeat it after a failure.`,
 			return s.Print(struct {
 				OK      bool `json:"ok"`
 				Retried int  `json:"retried"`
-			}{true, records}, output.Line("%s back in %s", output.Plural(records, "dead letter"), args[0]))
+			}{true, records}, output.Line("%s back in queue %s", output.Plural(records, "dead letter"), args[1]))
 		}),
 	}
 }
@@ -110,7 +174,7 @@ func takeJobs(ctx context.Context, q client.Queue, o client.TakeOptions) (client
 		taken, err := q.Poll(ctx, o)
 		o.Wait = time.Until(end)
 		switch {
-		case o.Wait < time.Millisecond || len(taken.Jobs) > 0:
+		case o.Wait < time.Millisecond || len(taken.Jobs) > 0 || taken.Skipped > 0:
 			return taken, err
 		case reached && outage.Retry(ctx, err):
 			continue
@@ -132,7 +196,7 @@ func printJobs(s *cli.Session, jobs []client.Job) error {
 		if err != nil {
 			return err
 		}
-		body = fmt.Appendf(append(body, record[:len(record)-1]...), `,"attempt":%d}`, j.Attempt)
+		body = fmt.Appendf(append(body, record[:len(record)-1]...), `,"attempt":%d,"receipt":%q}`, j.Attempt, j.Receipt)
 		key := "-"
 		if j.Key != nil {
 			key = string(j.Key)
@@ -144,24 +208,32 @@ func printJobs(s *cli.Session, jobs []client.Job) error {
 }
 
 // newSettleCommand returns one of the queue commands ack, nack and extend. The command passes the leased records that
-// its PARTITION/OFFSET arguments identify to the callback settle.
+// its arguments identify to the callback settle.
 func newSettleCommand(s *cli.Session, name, short, long string,
 	settle func(client.Queue, context.Context, ...client.Job) (client.Settled, error)) *cobra.Command {
 	return &cobra.Command{
-		Use:     name + " TOPIC GROUP PARTITION/OFFSET...",
-		Short:   short,
-		Long:    long + "\n\"leat queue take\" prints the PARTITION/OFFSET of each record.",
+		Use:   name + " TOPIC GROUP PARTITION/OFFSET...",
+		Short: short,
+		Long: long + "\n\"leat queue take\" prints the PARTITION/OFFSET of each record. With -o json it also prints\n" +
+			"a receipt, which can stand in its place, and does nothing once the record is leased again.",
 		Example: "  leat queue " + name + " flights mail 0/41 0/43",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			var jobs []client.Job
 			for _, text := range args[2:] {
-				partition, offset, _ := strings.Cut(text, "/")
+				partition, offset, isPlace := strings.Cut(text, "/")
+				if _, err := strconv.Atoi(text); !isPlace && err != nil {
+					jobs = append(jobs, client.Job{Receipt: text})
+					continue
+				}
 				p, err := strconv.Atoi(partition)
 				o, err2 := strconv.ParseInt(offset, 10, 64)
 				if err != nil || err2 != nil || p < 0 || o < 0 {
 					return cli.Usagef("a record is PARTITION/OFFSET like 0/41, not %q", text)
 				}
 				jobs = append(jobs, client.Job{Record: client.Record{Partition: p, Offset: o}})
+			}
+			if slices.ContainsFunc(jobs, func(j client.Job) bool { return (j.Receipt == "") != (jobs[0].Receipt == "") }) {
+				return cli.Usagef("name all records by PARTITION/OFFSET, or all by their receipts")
 			}
 			done, err := settle(c.Queue(args[0], args[1]), cmd.Context(), jobs...)
 			return s.PrintResponse(done.JSON(), err, output.Line("%d of %s", done.Count, output.Plural(len(jobs), "record")))

@@ -11,7 +11,8 @@ import (
 	"leat/tests/sim"
 )
 
-// Workload checks that each record is delivered until a worker acknowledges it, and never afterwards.
+// Workload checks that each record is delivered until a worker acknowledges it, and never afterwards. In a second
+// queue, no job may be lost, be leased before its delay is over, or run beside another one of its key.
 func Workload() sim.Workload { return sim.Workload{Name: "queue", Start: start} }
 
 type position struct{ Partition, Offset int }
@@ -31,6 +32,7 @@ type jobs struct {
 
 func start(c *sim.Cluster) (check func()) {
 	c.CreateTopic("jobs", 3)
+	checkOrdered := startOrdered(c)
 	j := &jobs{finished: make(map[position]bool), settled: make(map[position]time.Time)}
 	c.GoRecorder("queue/producer", 200*time.Millisecond, j.produce)
 	for range 3 {
@@ -50,9 +52,10 @@ func start(c *sim.Cluster) (check func()) {
 			return nil
 		})
 		c.Complete("all records are acknowledged", func(client *history.Client) error {
-			return errors.Join(j.work(client), j.checkFinished(), checkNoLag(client))
+			return errors.Join(j.work(client), j.checkFinished(), checkNoLag(client, "jobs"))
 		})
 		c.Logf("queue: %d records", len(j.finished))
+		checkOrdered()
 	}
 }
 
@@ -126,11 +129,11 @@ func (j *jobs) checkFinished() error {
 	return nil
 }
 
-func checkNoLag(c *history.Client) error {
+func checkNoLag(c *history.Client, topic string) error {
 	var list struct {
 		Groups []struct{ Partitions []struct{ Lag int } }
 	}
-	if _, err := c.Do("GET", "/broker/topics/jobs/groups", "", &list); err != nil || len(list.Groups) != 1 {
+	if _, err := c.Do("GET", "/broker/topics/"+topic+"/groups", "", &list); err != nil || len(list.Groups) != 1 {
 		return errors.Join(fmt.Errorf("there are %d groups", len(list.Groups)), err)
 	}
 	for _, p := range list.Groups[0].Partitions {
