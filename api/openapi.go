@@ -186,7 +186,7 @@ func parameterSchema(r *route, name string) schema {
 	}
 	switch name {
 	case "partition", "timeout_ms", "offset", "limit", "records", "wait_ms", "cas", "ttl_ms",
-		"lease_ms", "max_attempts", "member_timeout_ms", "header_line", "seconds", "debug":
+		"delay_ms", "lease_ms", "max_attempts", "member_timeout_ms", "header_line", "seconds", "debug":
 		return schema{"type": "integer", "minimum": 0}
 	case "window_start":
 		return schema{"type": "integer"}

@@ -28,7 +28,7 @@ const (
 	AllowLoss = "allow_loss"
 
 	// MaxParams is the largest number of parameters that a route may have.
-	MaxParams = 21
+	MaxParams = 22
 )
 
 // Params are the decoded query parameters of a request. The route knows each of them, and each is given at most once
