@@ -19,7 +19,7 @@ import (
 func TestHTTPDocExamples(t *testing.T) {
 	t.Parallel()
 	pages := []string{"http", "http/topics", "http/consume", "http/kv", "http/queries", "http/sql", "http/one-time",
-		"http/cluster", "http/telemetry", "http/queues"}
+		"http/cluster", "http/telemetry", "http/queues", "http/webhooks"}
 	docExamples(t, pages, 25, func(r *route) bool { // the tests of tests/commands run the page about definitions
 		return !schemas.Owns(r.path) && !aboutSources(r) && r.path != "/definitions"
 	})
@@ -38,7 +38,7 @@ func aboutSources(r *route) bool {
 // docExamples runs the examples of some pages, in order and against one server. Together, the pages
 // mention every route that they are about, and have an example of each that takes a body.
 func docExamples(t *testing.T, pages []string, atLeast int, about func(*route) bool) {
-	s := serve(t, func(c *Config) { c.Dev, c.AutoCreate = true, true })
+	s := serve(t, func(c *Config) { c.Dev, c.AutoCreate, c.Intake.Secrets = true, true, testSecrets })
 	s.want(200, "", "POST", "/sql", `CREATE TABLE arrivals (airport text, delay int);
 		INSERT INTO arrivals VALUES ('JFK', 42), ('EWR', 4), ('JFK', 7)`, "Authorization: Bearer dev")
 	var doc []byte

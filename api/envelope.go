@@ -53,6 +53,12 @@ func (h *produceHandler) spread(
 		return produced{}, err
 	}
 	defer h.giveBlocks(blocks)
+	if p.anyBody && p.idempotencyKey != "" {
+		found, err := h.isStoredElsewhere(ctx, &p.topic, p.idempotencyKey, func(i int32) bool { return blocks[i] == nil })
+		if found || err != nil {
+			return produced{Appended: repeated(block.Count), count: block.Count, parsed: h.now()}, err
+		}
+	}
 	return h.appendBlocks(ctx, p, blocks)
 }
 
@@ -78,7 +84,7 @@ func (h *produceHandler) appendBlocks(ctx context.Context, p *produceOptions, bl
 		return produced{}, emptyBody()
 	}
 	parsed := h.now()
-	places, err := h.appendParts(ctx, parts)
+	places, err := h.appendParts(ctx, p, parts)
 	return produced{Appended: together(places), places: places, batch: true, count: count, parsed: parsed}, err
 }
 
@@ -181,13 +187,14 @@ func (h *produceHandler) split(p *produceOptions, deal func(placer) error, hashe
 	return blocks, nil
 }
 
-// appendParts appends to several partitions concurrently. If only some of the appends succeed, the error has the number
-// of records written.
-func (h *produceHandler) appendParts(ctx context.Context, parts []bus.Append) ([]bus.Appended, error) {
+// appendParts appends to several partitions concurrently.
+func (h *produceHandler) appendParts(
+	ctx context.Context, p *produceOptions, parts []bus.Append,
+) ([]bus.Appended, error) {
 	places, errs := make([]bus.Appended, len(parts)), make([]error, len(parts))
 	var others sync.WaitGroup
 	for i := range parts {
-		appendPart := func() { places[i], errs[i] = h.node.Forwarding.Append(ctx, parts[i]) }
+		appendPart := func() { places[i], errs[i] = h.appendPart(ctx, p, parts[i]) }
 		if i < len(parts)-1 {
 			others.Go(appendPart)
 		} else {
@@ -195,7 +202,12 @@ func (h *produceHandler) appendParts(ctx context.Context, parts []bus.Append) ([
 		}
 	}
 	others.Wait()
-	var failure error
+	return places, failureOf(places, errs)
+}
+
+// failureOf returns the error of several appends. If only some of them have succeeded, it has the number of records
+// written.
+func failureOf(places []bus.Appended, errs []error) (failure error) {
 	written := 0
 	for i, err := range errs {
 		if err == nil {
@@ -207,7 +219,7 @@ func (h *produceHandler) appendParts(ctx context.Context, parts []bus.Append) ([
 	if f := fault.As(failure); f != nil && written > 0 {
 		failure = f.With("written", written)
 	}
-	return places, failure
+	return failure
 }
 
 // together combines the results of the partitions. If there are several, the partition of the result is

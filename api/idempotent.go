@@ -14,7 +14,8 @@ func (r *route) handler() transport.Handler {
 		if err == nil {
 			return nil
 		}
-		if key, _ := idempotencyKey(req); r.isIdempotent(key != "") { // an invalid key counts as none
+		key, _ := idempotencyKey(req) // an invalid key counts as none
+		if r.isIdempotent(key != "" || hasCloudEvents(req)) {
 			return err
 		}
 		return httperror.Unrepeatable(err)
@@ -30,6 +31,8 @@ func (r *route) isIdempotent(keyed bool) bool {
 	switch r.path {
 	case "/broker/topics/:topic/produce", "/broker/topics/:topic/produce-ndjson":
 		return keyed
+	case "/hooks/:topic":
+		return true // the handler marks the errors of deliveries without an ID
 	case "/broker/query", "/broker/join", "/queries/validate", "/queries/preview", "/queries/run", "/sources/validate":
 		return true // they only read
 	case "/cluster/members", "/cluster/balance", "/cluster/transfer",

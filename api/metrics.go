@@ -41,6 +41,8 @@ func metricTable() []metric {
 			"Always 1. The labels are the version of the cluster, and the highest that this node supports."},
 		{groupLag, "gauge", []string{"topic", "group"},
 			"Records that the group has not finished. Reported only for the 1000 groups with the largest lag."},
+		{hookRequests, "counter", []string{"topic", "outcome"},
+			"Requests to the hook of a topic: stored, duplicate, handshake, or the code of the error."},
 		{"leat_http_answer_bytes", "gauge", nil, "Memory of large answers that clients have not read yet."},
 		{"leat_http_body_bytes", "gauge", nil, "Memory of large request bodies."},
 		{"leat_http_requests_total", "counter", []string{"route", "status"}, "Requests answered."},
@@ -182,14 +184,15 @@ type collector struct {
 	expiry    func() CertificateExpiry
 	refusals  func() map[string]bool
 	memory    *memory.Budget
+	hooks     *hookCounts
 	now       func() time.Time
 }
 
-func newCollector(n *node.Node, config *Config) *collector {
+func newCollector(n *node.Node, config *Config, counts *hookCounts) *collector {
 	return &collector{
 		node: n, queries: config.Queries, sources: config.Sources, readiness: config.Readiness, backups: config.Backups,
 		tier: config.Tier, expiry: config.Certificates, refusals: config.RefusedReloads, memory: config.Memory,
-		now: config.Clock,
+		hooks: counts, now: config.Clock,
 	}
 }
 
@@ -203,6 +206,7 @@ func (c *collector) collect() samples {
 		return out
 	}
 	c.collectGroups(out)
+	c.hooks.collect(out)
 	tier := c.tier()
 	collectTier(out, &tier)
 	c.collectPartitions(out, tier.isRelevant())

@@ -62,8 +62,11 @@ func TestMetricsTable(t *testing.T) {
 		c.Certificates = func() CertificateExpiry { return CertificateExpiry{Clients: time.Unix(1, 0)} }
 		c.RefusedReloads = func() map[string]bool { return map[string]bool{"config": false} }
 		c.Memory = memory.NewBudget(1 << 30)
+		c.Intake.Secrets = testSecrets
 		withSources(c)
 	})
+	s.want(200, "", "PATCH", "/broker/topics/t", "{"+partnerHook+"}")
+	s.deliver(hookStoredOne, "{}")
 	s.want(200, "", "POST", "/broker/topics/t/produce", "x")
 	s.want(200, "", "POST", "/broker/commit", `{"topic":"t","group":"g","partition":0,"offset":0}`)
 	s.want(200, "", "PUT", "/broker/queue/jobs/g", "{}")

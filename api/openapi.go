@@ -178,6 +178,7 @@ func parameterSchema(r *route, name string) schema {
 		"mode": {"sealed", "rocket"}, "acks": {"async", "majority", "all"}, "encoding": {"b64", "text"},
 		"format": {"json", "text", "mermaid", "types"}, "start": {"earliest", "latest"},
 	}
+	words["envelope"] = []any{"0", "1", "false", "true", cloudEvents}
 	if strings.HasSuffix(r.path, "/view") {
 		words["format"] = []any{"json", "csv", "ndjson", "prometheus"}
 	}
@@ -190,7 +191,7 @@ func parameterSchema(r *route, name string) schema {
 		return schema{"type": "integer", "minimum": 0}
 	case "window_start":
 		return schema{"type": "integer"}
-	case "timing", "time", "envelope", "follow", "mark", "watch", "stale", "deleted", "deletedOnly", "permanent",
+	case "timing", "time", "follow", "mark", "watch", "stale", "deleted", "deletedOnly", "permanent",
 		"normalize", "latestOnly", "fetchMaxId", "verbose", "defaultToGlobal", "force", "repartition", "keep_slot",
 		"await_sources", "gc", "decode", "ignore_unknown", "recomputed":
 		return schema{"type": "string", "enum": []any{"0", "1", "false", "true"}}

@@ -74,6 +74,7 @@ type produceOptions struct {
 	async          bool // answer once the records are queued
 	everywhere     bool // answer once every node has them
 	forward        bool // never redirect the client to the leader
+	anyBody        bool // an idempotency key may be repeated with another body
 	repartition    bool // ignore the partitions in envelopes
 	warnings       []string
 }
@@ -110,23 +111,15 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	if rows, given := req.Params.Get("rows"); given {
-		return h.produceRows(req, p, rows)
+	if hasCloudEvents(req) {
+		return h.produceEvents(req, p)
 	}
-	encoding, err := req.Params.Choice("encoding", "", "b64", "text")
+	if _, given := req.Params.Get("rows"); given {
+		return h.produceRows(req, p)
+	}
+	encoding, envelope, err := p.readLineFormat(req)
 	if err != nil {
 		return err
-	}
-	envelope, err := req.Params.Flag("envelope")
-	if err != nil {
-		return err
-	}
-	if p.repartition, err = req.Params.Flag("repartition"); err != nil {
-		return err
-	}
-	if envelope && encoding == "b64" {
-		return httperror.InvalidParameter("encoding",
-			`cannot be combined with "envelope": put base64 in the field "value_b64" instead`)
 	}
 	body, bodyErr := req.ReadBody(h.limits.BodyBytes, "body_too_large")
 	if bodyErr != nil && fault.KindOf(bodyErr) != fault.TooLarge {
@@ -173,6 +166,24 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 		p.warnOfJoinedLines(body)
 	}
 	return h.append(req, p, block, true)
+}
+
+// readLineFormat reads the parameters that say what a line has.
+func (p *produceOptions) readLineFormat(req *transport.Request) (encoding string, envelope bool, err error) {
+	if encoding, err = req.Params.Choice("encoding", "", "b64", "text"); err != nil {
+		return "", false, err
+	}
+	if envelope, err = req.Params.Flag("envelope"); err != nil {
+		return "", false, err
+	}
+	if p.repartition, err = req.Params.Flag("repartition"); err != nil {
+		return "", false, err
+	}
+	if envelope && encoding == "b64" {
+		return "", false, httperror.InvalidParameter("encoding",
+			`cannot be combined with "envelope": put base64 in the field "value_b64" instead`)
+	}
+	return encoding, envelope, nil
 }
 
 // batchShare is how many times the size of a body its records may take, with the key and headers of the request, which
@@ -335,7 +346,11 @@ func (h *produceHandler) store(
 		return h.spread(ctx, req, p, block)
 	}
 	done = produced{count: block.Count, parsed: h.now()}
-	done.Appended, err = h.writer(req, p).Append(ctx, p.append(block))
+	if p.forward {
+		done.Appended, err = h.appendPart(ctx, p, p.append(block))
+	} else {
+		done.Appended, err = h.writer(req, p).Append(ctx, p.append(block))
+	}
 	return done, err
 }
 
@@ -372,7 +387,7 @@ func (h *produceHandler) answer(
 	case err == nil && p.async:
 		out = appendUnsure(out, done.Partition, done, "rocket")
 	case err == nil:
-		out = appendDone(out, done, p.idempotencyKey != "")
+		out = appendDone(out, done, p.idempotencyKey != "" || p.anyBody)
 	case p.timeout > 0 && errors.Is(ctx.Err(), context.DeadlineExceeded) && outcomeUnknown(err):
 		return req.SendJSON(append(appendUnsure(out, p.partition, done, "sealed"), '}'))
 	default:

@@ -21,15 +21,15 @@ func hasType(req *transport.Request, mediaType string) bool {
 }
 
 // produceRows answers POST …/produce-ndjson with the parameter rows.
-func (h *produceHandler) produceRows(req *transport.Request, p produceOptions, rows string) error {
+func (h *produceHandler) produceRows(req *transport.Request, p produceOptions) error {
 	for _, other := range []string{"encoding", "envelope", "file"} {
 		if _, given := req.Params.Get(other); given {
 			return httperror.InvalidParameter("rows", "cannot be combined with %q", other)
 		}
 	}
-	path, err := codecs.ParsePath(rows)
-	if err != nil || slices.ContainsFunc(path.Steps(), func(s codecs.Step) bool { return s.IsIndex }) {
-		return httperror.InvalidParameter("rows", "has to be the name of a field, or a path like data.items")
+	path, err := rowsParameter(req)
+	if err != nil {
+		return err
 	}
 	body, err := req.ReadBody(h.limits.BodyBytes, "body_too_large")
 	if err != nil {
@@ -40,6 +40,19 @@ func (h *produceHandler) produceRows(req *transport.Request, p produceOptions, r
 		return err
 	}
 	return h.produceObjects(req, p, objects, len(body))
+}
+
+// rowsParameter returns the path in the parameter rows, the zero Path if there is none.
+func rowsParameter(req *transport.Request) (path codecs.Path, err error) {
+	rows, given := req.Params.Get("rows")
+	if !given {
+		return path, nil
+	}
+	path, err = codecs.ParsePath(rows)
+	if err != nil || slices.ContainsFunc(path.Steps(), func(s codecs.Step) bool { return s.IsIndex }) {
+		return path, httperror.InvalidParameter("rows", "has to be the name of a field, or a path like data.items")
+	}
+	return path, nil
 }
 
 // produceObjects appends a record for each object in the body of an agent.

@@ -52,22 +52,25 @@ func New(c Config) (*transport.Server, error) {
 	spaces := kv.New(c.Node, c.Node, c.Limits.KV())
 	shared := groups.New(c.Forwarding, spaces.Room)
 	dead := groups.NewDeadLetters(c.Forwarding)
+	produce := &produceHandler{
+		node: n, limits: c.Limits, metrics: produceMetrics, now: c.Clock, files: records.NewTurns(),
+		tables:     c.Queries.Tables,
+		autoCreate: c.AutoCreate, async: c.Rocket, everywhere: c.Everywhere, createTemp: c.CreateTemp,
+		formats: library, binary: &schemas.BinaryTopics{Registry: c.Schemas, IsLocal: n.HasMetadata},
+	}
+	counts := &hookCounts{topics: n}
 	table := routeTable(handlers{
-		pages:     newPageHandler(c.Queries.SinkKinds),
-		health:    &healthHandler{readiness: c.Readiness, server: server},
-		metrics:   &metricsHandler{registry: metrics, collector: newCollector(n, &c), open: c.OpenMetrics},
-		profiles:  &profileHandler{on: c.Pprof},
-		cluster:   newClusterHandler(n, &c),
-		members:   &memberHandler{node: n},
-		topics:    &topicHandler{node: n, queries: c.Queries, schemas: c.Schemas, limits: c.Limits, formats: library, intake: c.Intake},
-		groups:    &groupHandler{node: n, shared: shared, dead: dead, lags: lags},
-		retention: &retentionHandler{node: n, tier: c.Tier},
-		produce: &produceHandler{
-			node: n, limits: c.Limits, metrics: produceMetrics, now: c.Clock, files: records.NewTurns(),
-			tables:     c.Queries.Tables,
-			autoCreate: c.AutoCreate, async: c.Rocket, everywhere: c.Everywhere, createTemp: c.CreateTemp,
-			formats: library, binary: &schemas.BinaryTopics{Registry: c.Schemas, IsLocal: n.HasMetadata},
-		},
+		pages:       newPageHandler(c.Queries.SinkKinds),
+		health:      &healthHandler{readiness: c.Readiness, server: server},
+		metrics:     &metricsHandler{registry: metrics, collector: newCollector(n, &c, counts), open: c.OpenMetrics},
+		profiles:    &profileHandler{on: c.Pprof},
+		cluster:     newClusterHandler(n, &c),
+		members:     &memberHandler{node: n},
+		topics:      &topicHandler{node: n, queries: c.Queries, schemas: c.Schemas, limits: c.Limits, formats: library, intake: c.Intake},
+		groups:      &groupHandler{node: n, shared: shared, dead: dead, lags: lags},
+		retention:   &retentionHandler{node: n, tier: c.Tier},
+		produce:     produce,
+		hooks:       &hookHandler{produceHandler: produce, secrets: c.Intake.Secrets, counts: counts},
 		consume:     consume,
 		queue:       &queueHandler{consumeHandler: consume, workers: groups.NewWorkers(n), dead: dead},
 		share:       &shareHandler{consumeHandler: consume, groups: shared},

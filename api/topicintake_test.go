@@ -45,7 +45,7 @@ func inBase64(values ...string) (lines string) {
 
 func TestTopicSettings(t *testing.T) {
 	t.Parallel()
-	s := serve(t, nil)
+	s := serve(t, func(c *Config) { c.Intake.Secrets = map[string]string{"GITHUB": "secret"} })
 	const hook = `"webhook":{"secret_env":["GITHUB"],"signature":"X-Sig sha256=","signed":"{body}","id":"X-Id","headers":["X-Event"]}`
 	s.wantError(404, "unknown_subject", "POST", "/broker/topics", `{"name":"t","enforce_schema":true}`)
 	s.wantError(404, "unknown_topic", "GET", "/broker/topics/t", "")

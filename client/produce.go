@@ -32,6 +32,8 @@ type ProduceOptions struct {
 	// Rows is the path of the array of objects in a body that is one JSON object. Its elements are then the records.
 	Rows string
 	Text bool // the lines are meant as they are, so the node does not warn if they look like CSV with a header
+
+	cloudEvents bool
 }
 
 // Produced is the result of a produce request.
@@ -59,6 +61,15 @@ func (c *Client) Produce(ctx context.Context, topic string, value []byte, o Prod
 // a line that is one JSON string is stored as its text.
 func (c *Client) ProduceLines(ctx context.Context, topic string, lines []byte, o ProduceOptions) (Produced, error) {
 	return c.produce(ctx, Path("broker", "topics", topic, "produce-ndjson"), lines, o)
+}
+
+// ProduceCloudEvents appends CloudEvents in the JSON format: one event, or an array of them. An event whose source and
+// id were appended recently is left out, so the call is safe to repeat. It takes no IdempotencyKey. Offset is nil if
+// there are several events.
+func (c *Client) ProduceCloudEvents(ctx context.Context, topic string, events []byte,
+	o ProduceOptions) (Produced, error) {
+	o.cloudEvents = true
+	return c.ProduceLines(ctx, topic, events, o)
 }
 
 // ProduceRecords appends records with keys and headers of their own. The records of one partition are appended
@@ -112,7 +123,9 @@ func (c *Client) produce(ctx context.Context, path string, body []byte, o Produc
 	} else if o.Text {
 		q.Set("encoding", "text")
 	}
-	if o.Envelope {
+	if o.cloudEvents {
+		q.Set("envelope", "cloudevents")
+	} else if o.Envelope {
 		q.Set("envelope", "1")
 	}
 	if o.Repartition {
@@ -137,7 +150,7 @@ func (c *Client) produce(ctx context.Context, path string, body []byte, o Produc
 			First     int64 `json:"first_offset"`
 		} `json:"partitions"` // of envelopes
 	}](ctx, c, Request{Method: http.MethodPost, Path: path, Query: q, Header: header, Body: body,
-		Repeatable: o.IdempotencyKey != ""})
+		Repeatable: o.IdempotencyKey != "" || o.cloudEvents})
 	p := Produced{Answer: done.Answer, Partition: done.Partition, Offset: done.Offset, Records: 1,
 		Duplicate: done.Duplicate}
 	if done.Count != nil {

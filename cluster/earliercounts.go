@@ -52,6 +52,12 @@ func (t *Topics) HasStored(ctx context.Context, a bus.Append) (bool, error) {
 	return e.Count > 0 && e.Body == state.BodyHash(a.Block.WithoutHeaders().Bytes), err
 }
 
+// KnowsKey reports whether a partition has stored any records under an idempotency key.
+func (t *Topics) KnowsKey(ctx context.Context, topic string, partition int32, key string) (bool, error) {
+	e, err := t.keyEntry(ctx, &bus.Append{Topic: topic, IdempotencyKey: key}, partition)
+	return e.Count > 0, err
+}
+
 // keyEntry returns what a partition knows about the idempotency key of an append, after a read barrier.
 func (t *Topics) keyEntry(ctx context.Context, a *bus.Append, partition int32) (state.KeyEntry, error) {
 	_, in, err := t.shards.Locate(a.Topic, partition)

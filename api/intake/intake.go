@@ -4,6 +4,7 @@ package intake
 import (
 	"context"
 
+	"leat/api/hook"
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/internal/fault"
@@ -19,6 +20,7 @@ type Cluster interface {
 // Checker has what the checks need to know about a node.
 type Checker struct {
 	Cluster Cluster
+	Secrets hook.Secrets
 }
 
 // Check returns an error if a topic cannot get these settings. Those that stay as they are may be left out. schemas has
@@ -33,7 +35,7 @@ func (c Checker) Check(ctx context.Context, topic string, in bus.Intake, schemas
 		}
 	}
 	if in.Webhook != nil {
-		if err := c.checkWebhook(in.Webhook); err != nil {
+		if err := c.Secrets.Check(in.Webhook); err != nil {
 			return err
 		}
 	}
@@ -42,13 +44,6 @@ func (c Checker) Check(ctx context.Context, topic string, in bus.Intake, schemas
 	}
 	_, err := schemas.Enforcer(ctx, topic)
 	return err
-}
-
-func (c Checker) checkWebhook(w *bus.Webhook) error {
-	if len(w.SecretEnv) == 0 {
-		return Invalid("/webhook/secret_env", `"secret_env" has to list at least one variable`)
-	}
-	return nil
 }
 
 // Invalid returns the error for the setting at a JSON pointer.

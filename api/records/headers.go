@@ -26,6 +26,16 @@ func ReadHeaders(req *transport.Request) (headers log.Headers, err error) {
 	return headers, nil
 }
 
+// KeepHeaders returns the request headers with these names as record headers. It skips those that are missing.
+func KeepHeaders(req *transport.Request, names []string) (headers log.Headers, err error) {
+	for i, name := range names {
+		if value := req.HeaderList(name); value != "" && err == nil {
+			headers, err = addHeader(headers, i+1, []byte(name), []byte(value))
+		}
+	}
+	return headers, err
+}
+
 // addHeader returns headers with one more header. count is the number of headers given so far, including this one.
 func addHeader(headers log.Headers, count int, name, value []byte) (log.Headers, error) {
 	refuse := func(format string, args ...any) (log.Headers, error) {

@@ -42,16 +42,52 @@ func (r *Request) ReadBody(limit int, code string) ([]byte, error) {
 	}
 	in := incoming{Request: r, limit: limit, code: code}
 	body, err := in.receive()
+	if err != nil && methods != nil {
+		return nil, err
+	}
+	if err == nil {
+		body, err = in.unpackAll(methods, body)
+	}
+	if err != nil {
+		return body, err
+	}
+	return r.fromForm(body)
+}
+
+// ReadSigned is like ReadBody, for a request that has a signature instead of a token. verify gets the body as it was
+// sent, and nothing is decompressed before it has returned nil. The client then counts as logged in.
+// A form stays whole.
+func (r *Request) ReadSigned(limit int, verify func(sent []byte) error) ([]byte, error) {
+	in := incoming{Request: r, limit: limit, code: "body_too_large"}
+	if r.http.Context().Request.Header.ContentLength() > limit {
+		return nil, in.tooLarge()
+	}
+	body, err := in.receive()
+	if err != nil {
+		return nil, err
+	}
+	if err := verify(body); err != nil {
+		return nil, err
+	}
+	if r.conn != nil && !r.conn.login.accept() {
+		return nil, httperror.Overloaded("The connection was closed before its request was complete")
+	}
+	methods, err := r.compression()
+	if err != nil {
+		return nil, err
+	}
+	return in.unpackAll(methods, body)
+}
+
+// unpackAll undoes the compressions of a body that has been received.
+func (in *incoming) unpackAll(methods []compression.Method, body []byte) (_ []byte, err error) {
 	for _, method := range slices.Backward(methods) {
 		if err != nil || len(body) == 0 {
 			return nil, err
 		}
 		body, err = in.unpack(method)
 	}
-	if err != nil {
-		return body, err
-	}
-	return r.fromForm(body)
+	return body, err
 }
 
 // BodyLimit returns the size of the largest body that the server accepts.

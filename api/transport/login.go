@@ -35,10 +35,15 @@ func (l *login) scan(received []byte) bool {
 		if len(line) > 0 {
 			continue
 		}
-		if _, l.done = l.gate.Credentials().Login(l.token); l.done {
-			l.line = nil
-			return l.slot.LogIn()
+		if _, valid := l.gate.Credentials().Login(l.token); valid {
+			return l.accept()
 		}
 	}
 	return true
+}
+
+// accept logs the client in. It returns false if that is too late.
+func (l *login) accept() bool {
+	l.done, l.line = true, nil
+	return l.slot.LogIn()
 }

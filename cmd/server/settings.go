@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"leat/api/access"
+	"leat/api/hook"
 	"leat/api/node"
 	"leat/cmd/config"
 	"leat/codecs"
@@ -62,6 +63,8 @@ type Settings struct {
 	WebhookAllow string
 	// WebhookEnv is the list of environment variables that have the signing keys, URLs and headers of webhooks.
 	WebhookEnv string
+	// HookEnv is the list of environment variables that have the secrets of the webhooks that topics receive.
+	HookEnv string
 	// Files is the list of folders and buckets to which queries may write files.
 	Files string
 	// Postgres is the list of connections to Postgres that queries may name.
@@ -76,6 +79,7 @@ type Settings struct {
 	refusedReloads func() map[string]bool // see api.Config; nil if nothing reloads files
 
 	outside    connectors.Outside
+	secrets    hook.Secrets
 	tokens     access.Tokens
 	CORSOrigin string // origins of web pages that may call the node, as configured
 	origins    []string
@@ -184,8 +188,8 @@ func (c *Settings) checkQueries() (err error) {
 
 // readOutside reads where queries may write outside of the cluster.
 func (c *Settings) readOutside(getenv func(string) string) (err error) {
-	if c.outside.Webhooks, err = webhook.ParseReceivers(c.WebhookAllow, c.WebhookEnv, getenv); err != nil {
-		return config.Errorf("%v", err)
+	if err := c.readWebhooks(getenv); err != nil {
+		return err
 	}
 	machine := kafkaconn.Machine{Getenv: getenv}
 	if c.Machine.Network != nil {
@@ -200,6 +204,30 @@ func (c *Settings) readOutside(getenv func(string) string) (err error) {
 	}
 	if c.outside.Postgres, err = postgres.ParseDatabases(c.Postgres); err != nil {
 		return config.Errorf("--postgres: %v", err)
+	}
+	return nil
+}
+
+// readWebhooks reads the settings of the webhooks that the node sends and receives. They share no secret, or a query
+// could sign what it sends to a hook.
+func (c *Settings) readWebhooks(getenv func(string) string) (err error) {
+	if c.secrets, err = hook.ParseSecrets(c.HookEnv, getenv); err != nil {
+		return config.Errorf("--hook-env: %v", err)
+	}
+	ofSinks := func(name string) string { // stored sinks may use variables that are not listed
+		if _, ofHooks := c.secrets[name]; ofHooks {
+			return ""
+		}
+		return getenv(name)
+	}
+	if c.outside.Webhooks, err = webhook.ParseReceivers(c.WebhookAllow, c.WebhookEnv, ofSinks); err != nil {
+		return config.Errorf("%v", err)
+	}
+	for name := range c.secrets {
+		if c.outside.Webhooks.Lists(name) {
+			return config.Errorf("%s is in both --hook-env and --webhook-env, so a query could forge signatures: "+
+				"remove it from one of them", name)
+		}
 	}
 	return nil
 }

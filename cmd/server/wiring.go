@@ -99,7 +99,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	limits := c.Limits
 	limits.Drain = drainTime
 	executor, scheduler := e.newExecutor(&c, logger.With("component", "queries"))
-	settings := intake.Checker{Cluster: own.Admin}
+	settings := intake.Checker{Cluster: own.Admin, Secrets: c.secrets}
 	definer := definitions.New(definitions.Config{
 		Queries: e.manager, Statements: executor, Topics: topicsWithSettings{own.Topics, own.Storage}, Docs: own.Documents,
 		Subjects: subjects, Formats: func(r *registry.Registry) plan.Formats { return e.newSchemaFormats(r) },

@@ -11,9 +11,10 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
-// guidePages are the pages of docs/guide, in the order in which they are read.
+// guidePages are the pages of docs/guide that use one node, in the order in which they are read.
 var guidePages = []string{"records", "schemas", "specs", "joins", "results", "changes"}
 
 // TestReadmeAndGuide follows README.md and then the guide on one node, and compares what the commands print.
@@ -62,6 +63,24 @@ func TestGuideToTelemetry(t *testing.T) {
 	w.awaitHealthyQueries(t)
 }
 
+// TestGuideToWebhooks follows that page on an empty node, which is started as the page says.
+func TestGuideToWebhooks(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	testenv.Tool(t, "openssl")
+	page := readPage(t, "guide/webhooks.md")
+	if !strings.Contains(page, "GITHUB=change-me ./leat serve --hook-env GITHUB\n") {
+		t.Fatal("the page starts its node differently")
+	}
+	node := nodetest.Tested.LaunchWith(t, t.TempDir(), []string{"GITHUB=change-me"}, "--hook-env", "GITHUB")
+	node.URL = node.Ready(t)
+	w := workspaceOf(t, node)
+	if _, commands := w.follow(t, page, nil); commands < 9 {
+		t.Errorf("the page has only %d commands", commands)
+	}
+	w.awaitHealthyQueries(t)
+}
+
 // startReceiver serves a webhook on localhost. The channel gets the body of the first request.
 func startReceiver(t *testing.T) (address string, firstBody <-chan string) {
 	bodies := make(chan string, 1)
@@ -82,7 +101,7 @@ func startReceiver(t *testing.T) (address string, firstBody <-chan string) {
 // TestGuideIsShort checks that each page of the guide can be read in five minutes, and begins with an example.
 func TestGuideIsShort(t *testing.T) {
 	t.Parallel()
-	for _, name := range append([]string{"telemetry"}, guidePages...) {
+	for _, name := range append([]string{"telemetry", "webhooks"}, guidePages...) {
 		page := readPage(t, "guide/"+name+".md")
 		if words := len(strings.Fields(page)); words > 900 {
 			t.Errorf("%s has %d words: move the exceptions to the reference", name, words)

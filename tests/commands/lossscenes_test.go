@@ -199,7 +199,7 @@ var harmless = []string{
 	"POST /broker/topics", "POST /broker/topics/t/produce", "POST /broker/topics/t/produce-ndjson",
 	"POST /queries", "POST /sources", "POST /cluster/members", "leat bench produce", "leat cluster members add",
 	"leat produce", "leat query create", "leat schema register", "leat source create", "leat topic create",
-	"leat serve", "leat demo",
+	"leat serve", "leat demo", "POST /hooks/t", "OPTIONS /hooks/t",
 	"POST /v1/logs", "POST /v1/traces", "POST /v1/metrics",
 	"POST /otlp/p/v1/logs", "POST /otlp/p/v1/traces", "POST /otlp/p/v1/metrics",
 	// They write only the output file that the user names.

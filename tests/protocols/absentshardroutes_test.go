@@ -90,6 +90,8 @@ no JSON
 		{request: "POST /otlp/{prefix}/v1/logs", body: "{}", status: http.StatusUnsupportedMediaType},
 		{request: "POST /otlp/{prefix}/v1/traces", body: "{}", status: http.StatusUnsupportedMediaType},
 		{request: "POST /otlp/{prefix}/v1/metrics", body: "{}", status: http.StatusUnsupportedMediaType},
+		{request: "POST /hooks/{topic}", body: "{}", status: http.StatusNotFound},
+		{request: "OPTIONS /hooks/{topic}", status: http.StatusNotFound},
 		{request: "GET /broker/topics", has: "flights"},
 		{request: "GET /broker/topics/{topic}", has: `"next_offset":6`},
 		{request: "GET /broker/topics/{topic}/columns", has: `"columns":[]`},

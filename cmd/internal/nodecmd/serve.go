@@ -157,6 +157,8 @@ func connectorFlags(flags *pflag.FlagSet, c *server.Settings) {
 			"explicitly")
 	flags.StringVar(&c.WebhookEnv, "webhook-env", "",
 		"environment variables that webhooks may use: NAME for a signing key or a URL, NAME@HOST for a header")
+	flags.StringVar(&c.HookEnv, "hook-env", "",
+		"environment variables with the secrets of the webhooks that topics receive, as NAME,…")
 	flags.StringVar(&c.Files, "files", "",
 		"places that queries may write files to, as NAME=FOLDER or NAME=s3://BUCKET/PREFIX,…")
 	flags.StringVar(&c.Postgres, "postgres", "",
@@ -183,13 +185,13 @@ func replicaFlags(flags *pflag.FlagSet, c *server.Settings) {
 func describeNodeFlags(flags *pflag.FlagSet) {
 	cli.CommaList(flags, "nodes", "join")
 	cli.Cumulative(flags, ",", "cors-origin", "webhook-allow", "webhook-env", "postgres", "files", "kafka",
-		"kafka-registry")
+		"kafka-registry", "hook-env")
 	for _, name := range []string{"webhook-allow", "host", "port", "url", "data-dir", "dev", "auto-create", "open-metrics",
 		"log-level", "max-body-bytes", "max-record-bytes", "max-partitions", "max-state-bytes", "results-ttl",
 		"results-max-bytes", "cors-origin", "webhook-env", "postgres", "files", "join", "proxy-writes", "kafka-port",
 		"kafka-address", "sql-port", "replicas", "replace-after", "compare-every", "insecure-raft", "tls-cert", "tls-key",
 		"catch-up-bytes", "copy-rate", "commit-rate", "kafka-session-timeout", "pprof", "kafka", "kafka-registry",
-		"tokens-file"} {
+		"tokens-file", "hook-env"} {
 		cli.Configurable(flags, name, "LEAT_"+strings.ToUpper(cli.ConfigKey(name)))
 	}
 	cli.Configurable(flags, "node-id", "LEAT_NODE_ID", "RF_HA_NODE_ID")

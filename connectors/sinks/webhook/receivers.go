@@ -134,7 +134,7 @@ func (r *Receivers) check(w *options, known func() bool) error {
 	if _, err := r.endpointOf(w); err != nil || w.SecretEnv == "" {
 		return err
 	}
-	if !r.lists(w.SecretEnv) && !known() {
+	if !r.Lists(w.SecretEnv) && !known() {
 		return fmt.Errorf(`"secret_env" may not use the environment variable %s of this node: add it to --webhook-env`,
 			w.SecretEnv)
 	}
@@ -150,7 +150,7 @@ func (r *Receivers) check(w *options, known func() bool) error {
 // theirs, except the settings of the node, which have its tokens.
 func (r *Receivers) secret(name string) (string, error) {
 	setting := strings.HasPrefix(name, "LEAT_") || strings.HasPrefix(name, "RF_")
-	if setting && !r.lists(name) {
+	if setting && !r.Lists(name) {
 		return "", fmt.Errorf("\"secret_env\" may not use the setting %s of this node", name)
 	}
 	secret := r.getenv(name)

@@ -47,7 +47,8 @@ func (r *Receivers) allowVariables(list string) error {
 	return nil
 }
 
-func (r *Receivers) lists(name string) bool {
+// Lists reports whether --webhook-env has a variable.
+func (r *Receivers) Lists(name string) bool {
 	return slices.ContainsFunc(r.variables, func(v variable) bool { return v.name == name })
 }
 
@@ -63,7 +64,7 @@ func (r *Receivers) endpointOf(w *options) (e endpoint, err error) {
 		return e, errInvalidURL
 	}
 	if name := w.URLEnv; name != "" {
-		if !r.lists(name) {
+		if !r.Lists(name) {
 			return e, errNotListed("url_env", name, name)
 		}
 		value := strings.TrimSpace(r.getenv(name))
