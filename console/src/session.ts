@@ -1,7 +1,7 @@
 import { effect, signal } from '@preact/signals'
 import { call, keepToken, locked, lostSince, Refusal, token } from './api/client'
 
-export type Scope = 'admin' | 'produce' | 'consume' | 'kv' | 'query'
+export type Scope = 'admin' | 'produce' | 'consume' | 'kv' | 'query' | 'metrics'
 type Grant = { scopes: string[]; prefix: string }
 
 /** What the token may do; undefined before the node has said it. */

@@ -8,6 +8,7 @@ import { bytes, count, duration, plural, short } from '../ui/format'
 import { ask, copy, CopyCurl, Problem, submits, Tabs, tell, tellFailure, tellWarning } from '../ui/parts'
 import { right, Table } from '../ui/table'
 import { Import } from './import'
+import { Intake, RefusedHooks, seesRefusedHooks } from './intake'
 import { Neighbours } from './neighbours'
 import { linesOf } from './produced'
 import { Records } from './records'
@@ -68,6 +69,7 @@ export function Topic({ name }: { name: string }) {
           This topic {topic.mirrored ? 'is a copy of one in Kafka' : 'has the rows of a table'}. Only the source <a href={link(['sources', topic.source])}>{topic.source}</a> writes it, and it is deleted when {topic.mirrored ? 'it' : 'its table'} is removed from that source.
         </p>
       )}
+      {topic.webhook && seesRefusedHooks() && <RefusedHooks topic={name} />}
       <Holds holds={holdsOf(topic)} reload={live.reload} />
       {may('query') && <Neighbours topic={name} />}
       <section class="panel">
@@ -75,6 +77,7 @@ export function Topic({ name }: { name: string }) {
           {show === 'records' && <Records topic={topic} />}
           {show === 'groups' && <Groups topic={name} />}
           {show === 'partitions' && <Partitions topic={topic} />}
+          {show === 'settings' && !topic.source && <Intake topic={topic} />}
           {show === 'settings' && <Settings topic={topic} done={live.reload} />}
           {show === 'produce' && <Produce topic={topic} />}
         </Tabs>
