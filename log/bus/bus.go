@@ -170,6 +170,16 @@ type Doc struct {
 	TTLMs     int64 // in a Put: expire this long after it is applied; 0 = never
 }
 
+// LoadDoc returns the decoded value of a document and its version. Both are zero if the document does not exist.
+func LoadDoc[T any](docs DocReader, shard uint64, key string) (v T, version uint64, err error) {
+	doc, err := docs.Doc(shard, key)
+	if err != nil || doc.Version == 0 {
+		return v, 0, err
+	}
+	v, err = DecodeDoc[T](doc)
+	return v, doc.Version, err
+}
+
 // DecodeDoc reads a document whose value is the JSON of a T.
 func DecodeDoc[T any](d Doc) (T, error) {
 	var v T

@@ -36,12 +36,7 @@ func LoadDifference(docs bus.DocReader, v *catalogue.Query) (d Difference, versi
 	if !v.HasDifference() {
 		return Difference{Done: true}, 0, nil
 	}
-	doc, err := docs.Doc(v.Shard, DifferenceKey(v.ID))
-	if err != nil || doc.Version == 0 {
-		return d, 0, err
-	}
-	d, err = bus.DecodeDoc[Difference](doc)
-	return d, doc.Version, err
+	return bus.LoadDoc[Difference](docs, v.Shard, DifferenceKey(v.ID))
 }
 
 // AwaitsDifference reports whether a difference of q that is not done needs the results of the version with an ID. That

@@ -25,11 +25,7 @@ type letterProgress struct {
 func lettersKey(id string) string { return bus.ProgressPrefix + id + "/letters" }
 
 func loadLetters(docs bus.DocReader, shard uint64, id string) (saved letterProgress, version uint64, err error) {
-	doc, err := docs.Doc(shard, lettersKey(id))
-	if err == nil && doc.Version != 0 {
-		saved, err = bus.DecodeDoc[letterProgress](doc)
-	}
-	return saved, doc.Version, err
+	return bus.LoadDoc[letterProgress](docs, shard, lettersKey(id))
 }
 
 // WriteLetters turns refused rows into dead letters. It is for writers that cannot add them to the transaction with

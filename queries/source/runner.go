@@ -32,11 +32,7 @@ func reportKey(source string) string { return bus.SourcePrefix(source) + "report
 
 // loadReport returns the last report of a source, or the zero value if there is none.
 func loadReport(docs bus.DocReader, shard uint64, e *Entry) (report, error) {
-	doc, err := docs.Doc(shard, reportKey(e.Spec.Name))
-	if err != nil || doc.Version == 0 {
-		return report{}, err
-	}
-	r, err := bus.DecodeDoc[report](doc)
+	r, _, err := bus.LoadDoc[report](docs, shard, reportKey(e.Spec.Name))
 	if err != nil || r.Token != e.Token {
 		return report{}, err
 	}

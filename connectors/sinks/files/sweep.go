@@ -92,11 +92,7 @@ func (t *writer) Repeats(ctx context.Context, s *sink.Sweep) (sink.Omitted, erro
 }
 
 func (t *writer) progressOf(v *sink.Version) (saved progress, version uint64, err error) {
-	doc, err := t.Docs.Doc(v.Shard, sink.ProgressKey(v.ID, output.Results))
-	if err == nil && doc.Version != 0 {
-		saved, err = bus.DecodeDoc[progress](doc)
-	}
-	return saved, doc.Version, err
+	return bus.LoadDoc[progress](t.Docs, v.Shard, sink.ProgressKey(v.ID, output.Results))
 }
 
 // Seal keeps a version from recording another batch. It may still write files of the recorded one.

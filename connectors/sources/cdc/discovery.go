@@ -44,11 +44,8 @@ type discoveryReport struct {
 }
 
 func (d *driver) loadDiscoveryReport(token string) (discoveryReport, error) {
-	doc, err := d.host.Docs.Doc(bus.MetaShard, source.DiscoveryKey(token))
-	if err != nil || doc.Version == 0 {
-		return discoveryReport{}, err
-	}
-	return bus.DecodeDoc[discoveryReport](doc)
+	report, _, err := bus.LoadDoc[discoveryReport](d.host.Docs, bus.MetaShard, source.DiscoveryKey(token))
+	return report, err
 }
 
 // withLastDiscovery returns a copy of an entry that also withholds the tables in the last report, and that report. A

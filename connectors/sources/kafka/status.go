@@ -93,10 +93,7 @@ func (s shardReports) of(shard uint64) shardReport {
 	if ok {
 		return r
 	}
-	doc, err := s.host.Docs.Doc(shard, fenceKey(s.entry))
-	if err == nil && doc.Version != 0 {
-		r, err = bus.DecodeDoc[shardReport](doc)
-	}
+	r, _, err := bus.LoadDoc[shardReport](s.host.Docs, shard, fenceKey(s.entry))
 	if err != nil {
 		r.Error = fmt.Sprintf("shard %d cannot be read: %v", shard, err)
 	} else if r.Revision != s.entry.Revision {

@@ -54,11 +54,7 @@ func (p *Publisher) Publish(ctx context.Context, r Report, generation uint64) er
 
 // Published returns the report that the node which runs a query has published. saved is the checkpoint of the query.
 func Published(docs bus.Documents, shard uint64, id string, saved *checkpoint.Checkpoint) (Report, error) {
-	doc, err := docs.Doc(shard, ReportKey(id))
-	if err != nil || doc.Version == 0 {
-		return Report{}, err
-	}
-	record, err := bus.DecodeDoc[reportRecord](doc)
+	record, _, err := bus.LoadDoc[reportRecord](docs, shard, ReportKey(id))
 	if err != nil || record.Generation != saved.Generation && !strings.HasPrefix(saved.Owner, record.Owner) {
 		return Report{}, err
 	}

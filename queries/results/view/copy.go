@@ -42,12 +42,7 @@ func CopyKey(id string) string { return "view/" + id }
 
 // ReadCopy returns the Copy of a version and the version of its document. Both are zero before the first trim.
 func ReadCopy(docs bus.DocReader, shard uint64, id string) (v Copy, version uint64, err error) {
-	doc, err := docs.Doc(shard, CopyKey(id))
-	if err != nil || doc.Version == 0 {
-		return v, 0, err
-	}
-	v, err = bus.DecodeDoc[Copy](doc)
-	return v, doc.Version, err
+	return bus.LoadDoc[Copy](docs, shard, CopyKey(id))
 }
 
 // copyBlockBytes is roughly the size of a transaction that copies rows.

@@ -61,18 +61,14 @@ type Progress struct {
 // Retire ends the dead letters that a target adds to the log of a query: pumps with these DeadLetters, or earlier ones,
 // write nothing more. id is the ID of the query whose results are sent.
 func Retire(ctx context.Context, docs bus.Documents, shard uint64, id, deadLetters string) (err error) {
-	var saved Progress
 	name := sink.ProgressKey(id, output.Results)
-	doc, err := docs.Doc(shard, name)
-	if err == nil && doc.Version != 0 {
-		saved, err = bus.DecodeDoc[Progress](doc)
-	}
+	saved, version, err := bus.LoadDoc[Progress](docs, shard, name)
 	if err != nil {
 		return err
 	}
 	saved.Retired = deadLetters
 	c := sink.Config{Docs: docs}
-	if err := c.SaveDoc(ctx, bus.Txn{Shard: shard}, name, &doc.Version, saved); err != nil {
+	if err := c.SaveDoc(ctx, bus.Txn{Shard: shard}, name, &version, saved); err != nil {
 		return fmt.Errorf("end the dead letters of a sink: %w", err)
 	}
 	return nil

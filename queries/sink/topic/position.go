@@ -95,22 +95,16 @@ func (t *writer) openPositions(ctx context.Context) error {
 }
 
 func (t *writer) openPosition(ctx context.Context, at place) (*position, error) {
-	doc, err := t.Docs.Doc(at.shard, at.key)
+	p, version, err := bus.LoadDoc[position](t.Docs, at.shard, at.key)
 	if err != nil {
 		return nil, err
-	}
-	var p position
-	if doc.Version != 0 {
-		if p, err = bus.DecodeDoc[position](doc); err != nil {
-			return nil, err
-		}
 	}
 	if start := &t.Sink.Start; p.Edit < start.Edit && (p.TopicID != t.saved.TopicID || start.View) {
 		p.Next = 0 // it counts the rows that the sink before the edit has written
 	}
 	// Each transaction that copies reads all rows of the batch, so only one does.
-	p.place, p.version, p.near = at, doc.Version, at == place{t.Shard, positionKey(t.ID, t.Sink.Log)}
-	if doc.Version == 0 {
+	p.place, p.version, p.near = at, version, at == place{t.Shard, positionKey(t.ID, t.Sink.Log)}
+	if version == 0 {
 		return &p, t.advance(ctx, &p, 0, bus.Txn{})
 	}
 	return &p, nil
@@ -202,14 +196,7 @@ func (t *writer) explainMissing(ctx context.Context, err error) error {
 func DeletePositions(ctx context.Context, docs bus.ShardedDocs, shard uint64, id string) error {
 	keys := make(map[uint64][]string) // by shard
 	for _, of := range []output.Log{output.Results, output.Late, output.Dead} {
-		doc, err := docs.Doc(shard, sink.ProgressKey(id, of))
-		if err != nil {
-			return err
-		}
-		if doc.Version == 0 {
-			continue
-		}
-		saved, err := bus.DecodeDoc[progress](doc)
+		saved, _, err := bus.LoadDoc[progress](docs, shard, sink.ProgressKey(id, of))
 		if err != nil {
 			return err
 		}

@@ -14,11 +14,7 @@ import (
 
 // progressOf loads the progress of another version.
 func (t *writer) progressOf(v *sink.Version) (saved progress, version uint64, err error) {
-	doc, err := t.Docs.Doc(v.Shard, sink.ProgressKey(v.ID, output.Results))
-	if err == nil && doc.Version != 0 {
-		saved, err = bus.DecodeDoc[progress](doc)
-	}
-	return saved, doc.Version, err
+	return bus.LoadDoc[progress](t.Docs, v.Shard, sink.ProgressKey(v.ID, output.Results))
 }
 
 // Seal marks the progress, so that no pump opens it again, and then moves the positions beyond all rows, for pumps that

@@ -88,7 +88,7 @@ func topicKey(source string, topic uint64) string {
 func Load(docs bus.DocReader, shard uint64, source string, topic uint64) (Topic, error) {
 	// Read the heartbeat first. If it were read after the topic, it could wrongly extend the silence of a partition that
 	// has received records between the two reads.
-	beat, _, err := load[heartbeat](docs, shard, heartbeatKey(source))
+	beat, _, err := bus.LoadDoc[heartbeat](docs, shard, heartbeatKey(source))
 	if err != nil {
 		return nil, err
 	}
@@ -96,20 +96,11 @@ func Load(docs bus.DocReader, shard uint64, source string, topic uint64) (Topic,
 }
 
 func loadTopic(docs bus.DocReader, shard uint64, key string, heartbeatMs int64) (Topic, error) {
-	t, _, err := load[Topic](docs, shard, key)
+	t, _, err := bus.LoadDoc[Topic](docs, shard, key)
 	for i := range t {
 		if t[i].SinceMs != 0 {
 			t[i].AtMs = max(t[i].AtMs, heartbeatMs)
 		}
 	}
 	return t, err
-}
-
-func load[T any](docs bus.DocReader, shard uint64, key string) (value T, version uint64, _ error) {
-	doc, err := docs.Doc(shard, key)
-	if err != nil || doc.Version == 0 {
-		return value, 0, err
-	}
-	value, err = bus.DecodeDoc[T](doc)
-	return value, doc.Version, err
 }

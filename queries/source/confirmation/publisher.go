@@ -149,7 +149,7 @@ func (p *Publisher) Publish(ctx context.Context) error {
 
 // load reads the documents. If they are outdated, the fence refuses the next write.
 func (p *Publisher) load() error {
-	beat, version, err := load[heartbeat](p.docs, p.shard, heartbeatKey(p.source))
+	beat, version, err := bus.LoadDoc[heartbeat](p.docs, p.shard, heartbeatKey(p.source))
 	if err != nil {
 		return err
 	}

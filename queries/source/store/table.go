@@ -211,10 +211,6 @@ type positionDoc struct {
 }
 
 func load[T any](docs bus.DocReader, shard uint64, key string) (v T, found bool, err error) {
-	doc, err := docs.Doc(shard, key)
-	if err != nil || doc.Version == 0 {
-		return v, false, err
-	}
-	v, err = bus.DecodeDoc[T](doc)
-	return v, err == nil, err
+	v, version, err := bus.LoadDoc[T](docs, shard, key)
+	return v, err == nil && version != 0, err
 }

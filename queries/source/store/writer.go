@@ -94,18 +94,12 @@ func (w *Writer) claim(ctx context.Context) (version uint64, err error) {
 	if err := c.Topics.Barrier(ctx, c.Shard, c.Tables...); err != nil {
 		return 0, err
 	}
-	doc, err := c.Docs.Doc(c.Shard, key)
+	stored, version, err := bus.LoadDoc[positionDoc](c.Docs, c.Shard, key)
 	if err != nil {
 		return 0, err
 	}
-	var stored positionDoc
-	if doc.Version != 0 {
-		if stored, err = bus.DecodeDoc[positionDoc](doc); err != nil {
-			return 0, err
-		}
-	}
 	result, err := c.Docs.Transact(ctx, bus.Txn{
-		Shard: c.Shard, Fence: &bus.Fence{Key: key, Version: doc.Version},
+		Shard: c.Shard, Fence: &bus.Fence{Key: key, Version: version},
 		Puts: []bus.Doc{{Key: key, Value: bus.EncodeDoc(stored)}},
 	})
 	if err != nil {

@@ -116,12 +116,7 @@ func Key(id string) string { return "checkpoint/" + id }
 // Load reads the checkpoint of a query. version is the version of its document, 0 if
 // there is none yet.
 func Load(docs bus.DocReader, shard uint64, id string) (c Checkpoint, version uint64, err error) {
-	doc, err := docs.Doc(shard, Key(id))
-	if err != nil || doc.Version == 0 {
-		return c, 0, err
-	}
-	c, err = bus.DecodeDoc[Checkpoint](doc)
-	return c, doc.Version, err
+	return bus.LoadDoc[Checkpoint](docs, shard, Key(id))
 }
 
 // HasPartition reports whether a condition is true of any source partition.

@@ -27,11 +27,7 @@ func Key(id string) string { return "failed/" + id }
 // Load returns the stored failure of version q, or the zero Record if there is none. generation is the job start
 // counter in q's checkpoint; a failure from an earlier start is ignored.
 func Load(docs bus.DocReader, q *catalogue.Query, generation uint64) (Record, error) {
-	doc, err := docs.Doc(q.Shard, Key(q.ID))
-	if err != nil || doc.Version == 0 {
-		return Record{}, err
-	}
-	f, err := bus.DecodeDoc[Record](doc)
+	f, _, err := bus.LoadDoc[Record](docs, q.Shard, Key(q.ID))
 	if err != nil || f.Generation < generation {
 		return Record{}, err
 	}
