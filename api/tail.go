@@ -15,6 +15,7 @@ import (
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 	"leat/log/tiered"
@@ -73,14 +74,7 @@ type cursor struct {
 	follower  *fanout.Follower[tailPage] // nil before the first read
 }
 
-func (c *cursor) isIdle() bool {
-	select {
-	case <-c.arrived:
-		return false
-	default:
-		return c.arrived != nil
-	}
-}
+func (c *cursor) isIdle() bool { return c.arrived != nil && !tick.IsClosed(c.arrived) }
 
 // tail answers GET /broker/stream/{topic}/{partition}: it streams records as they are appended, beginning at an offset,
 // at a time or at the end of the log.

@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs/registry"
 	"leat/internal/fault"
+	"leat/internal/tick"
 )
 
 // Watched is the registry as this node knows it.
@@ -35,15 +36,7 @@ type topicFormats struct {
 }
 
 func (t *topicFormats) isValid() bool {
-	if t == nil {
-		return false
-	}
-	select {
-	case <-t.outdated:
-		return false
-	default:
-		return t.size.Load() < maxCachedTopics
-	}
+	return t != nil && !tick.IsClosed(t.outdated) && t.size.Load() < maxCachedTopics
 }
 
 // FormatOf returns "Avro" or "Protobuf" if that is the type of the topic's latest schema. It returns "" for other

@@ -27,6 +27,7 @@ import (
 	"leat/codecs/compression"
 	"leat/internal/fault"
 	"leat/internal/memory"
+	"leat/internal/tick"
 )
 
 const (
@@ -231,14 +232,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 func (s *Server) Handler() fasthttp.RequestHandler { return s.serve }
 
 // Stopping reports whether shutdown has begun.
-func (s *Server) Stopping() bool {
-	select {
-	case <-s.stopping:
-		return true
-	default:
-		return false
-	}
-}
+func (s *Server) Stopping() bool { return tick.IsClosed(s.stopping) }
 
 // URL returns the URL at which clients reach the server, "" before Run if none is configured.
 func (s *Server) URL() string {

@@ -15,6 +15,7 @@ import (
 	"leat/cluster/raftlog"
 	"leat/cluster/shards"
 	"leat/internal/fault"
+	"leat/internal/tick"
 )
 
 // Config has the parts of a node that a Guard uses.
@@ -66,10 +67,7 @@ func (g *Guard) BeginProbation(s *shards.Local) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.probations[s.ID], g.origins[s.ID] = p, origin{s.ReplicaID, p.started.Term, log.Committed}
-	select {
-	case g.begun <- struct{}{}:
-	default:
-	}
+	tick.Signal(g.begun)
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -215,10 +216,8 @@ func (m *Machine) discard() error {
 // records appends the runs of a snapshot to the partitions.
 func (r *Restoration) records(from io.Reader, newest bool, done <-chan struct{}) error {
 	for sections := (&sectionReader{from: from}); ; {
-		select {
-		case <-done:
+		if tick.IsClosed(done) {
 			return sm.ErrSnapshotStopped
-		default:
 		}
 		body, err := sections.next()
 		if err != nil || len(body) == 0 {

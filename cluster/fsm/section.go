@@ -11,6 +11,7 @@ import (
 
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 )
 
@@ -103,10 +104,8 @@ func writeState(w io.Writer, v *state.View) error {
 // readState reads a state that writeState has written. It stops with an error once done is closed.
 func readState(sections *sectionReader, done <-chan struct{}) (*state.State, error) {
 	return state.ReadImage(func() ([]byte, error) {
-		select {
-		case <-done:
+		if tick.IsClosed(done) {
 			return nil, sm.ErrSnapshotStopped
-		default:
 		}
 		piece, err := sections.next()
 		if err == nil && len(piece) == 0 {

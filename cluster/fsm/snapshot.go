@@ -12,6 +12,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
 	"leat/cluster/state"
+	"leat/internal/tick"
 	"leat/log"
 )
 
@@ -204,10 +205,8 @@ func (p *snapshotPart) save(w io.Writer, done <-chan struct{}) error {
 	var first log.Offset
 	var runMs int64
 	err := p.records.Read(func(base log.Offset, timeMs int64, b log.Block) error {
-		select {
-		case <-done:
+		if tick.IsClosed(done) {
 			return sm.ErrSnapshotStopped
-		default:
 		}
 		if base >= p.end {
 			return nil

@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 )
 
@@ -73,10 +74,8 @@ func verifyFrom(p *log.Partition, from log.Offset, done <-chan struct{}) error {
 	var frames log.Frames
 	var err error
 	for from < p.Next() {
-		select {
-		case <-done:
+		if tick.IsClosed(done) {
 			return nil
-		default:
 		}
 		if frames, err = p.ReadStored(from, 1<<20, frames.Bytes()); err != nil {
 			return err

@@ -129,10 +129,7 @@ func (m *Tasks) Run(ctx context.Context, onTick func()) error {
 
 // AskCheckpoint makes Run write a checkpoint before the scheduled one, if that is cheap. It never blocks.
 func (m *Tasks) AskCheckpoint() {
-	select {
-	case m.asked <- struct{}{}:
-	default:
-	}
+	tick.Signal(m.asked)
 }
 
 // Checkpoint writes a checkpoint of every shard that has changed since its last one.

@@ -21,6 +21,7 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/recordbatch"
 	"leat/internal/memory"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/statecopy"
@@ -279,10 +280,7 @@ func (e *runningNode) trimBatches(ctx context.Context) error {
 	caches, pressed := e.memory.Pool(memory.Caches), make(chan struct{}, 1)
 	caches.Track(e.unpacker.MemoryBytes)
 	caches.OnPressure(func(int64) {
-		select {
-		case pressed <- struct{}{}:
-		default:
-		}
+		tick.Signal(pressed)
 	})
 	idle := time.NewTicker(batchIdle)
 	defer idle.Stop()
@@ -310,13 +308,9 @@ func (e *runningNode) serveHTTP(ctx context.Context) error {
 }
 
 func (e *runningNode) awaitReady(ctx context.Context) error {
-	poll := time.NewTicker(readyPoll)
-	defer poll.Stop()
 	for e.node.Ready() != nil {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-poll.C:
+		if err := tick.Sleep(ctx, readyPoll); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/internal/usertext"
 )
 
@@ -85,10 +86,7 @@ func (p *Pool) Release(bytes int64) { p.Add(-bytes) }
 func (p *Pool) grow(bytes int64) {
 	used, b := p.used.Add(bytes), p.budget
 	if used/pressureStep != (used-bytes)/pressureStep && b.used() > b.shared {
-		select {
-		case b.pressure <- struct{}{}:
-		default:
-		}
+		tick.Signal(b.pressure)
 	}
 }
 

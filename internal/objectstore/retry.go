@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"leat/internal/tick"
 )
 
 const (
@@ -17,9 +19,7 @@ const (
 // retry calls try until it returns false, it has been called attempts times, or ctx ends.
 func retry(ctx context.Context, try func() (again bool)) {
 	for n := 1; try() && n < attempts; n++ {
-		select {
-		case <-time.After(firstPause << (n - 1)):
-		case <-ctx.Done():
+		if tick.Sleep(ctx, firstPause<<(n-1)) != nil {
 			return
 		}
 	}

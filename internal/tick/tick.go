@@ -1,4 +1,4 @@
-// Package tick lets loops wait: for time to pass until their context ends, or for one of many channels.
+// Package tick lets loops wait: for time to pass until their context ends, or for signals on channels.
 package tick
 
 import (
@@ -44,4 +44,22 @@ func Receive(channels ...any) int {
 	}
 	chosen, _, _ := reflect.Select(cases)
 	return chosen
+}
+
+// Signal wakes the receiver of c, which has a buffer of one. It never blocks: signals that wait count as one.
+func Signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// IsClosed reports whether c is closed. Nothing may be sent on c. A nil channel is never closed.
+func IsClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 )
 
 // CodeMoving is the code of a call that was refused because a partition, namespace or query is moving to another shard.
@@ -31,9 +32,7 @@ func RetryMoving[T any](ctx context.Context, try func() (T, error)) (T, error) {
 		if !IsMoving(err) {
 			return result, err
 		}
-		select {
-		case <-time.After(movingEvery):
-		case <-ctx.Done():
+		if tick.Sleep(ctx, movingEvery) != nil {
 			return result, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/queries/adhoc/statements"
 	"leat/queries/source"
 	"leat/queries/source/store"
@@ -138,9 +139,7 @@ func (u *usedSource) catchUp(ctx context.Context, sources Sources) error {
 		if waiting < 0 {
 			return err
 		}
-		select {
-		case <-time.After(sourcePoll):
-		case <-ctx.Done():
+		if tick.Sleep(ctx, sourcePoll) != nil {
 			return fmt.Errorf("source %q has not begun to copy table %q", u.name, status.Tables[waiting].Topic)
 		}
 	}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"leat/internal/fault"
 	"leat/internal/loss"
+	"leat/internal/tick"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/adhoc/statements"
@@ -117,10 +117,7 @@ func (s *sourceSpec) awaitColumns(ctx context.Context, at *site) {
 		if err != nil || status.State == source.Paused || !slices.ContainsFunc(status.Tables, lacksColumn) {
 			return
 		}
-		select {
-		case <-time.After(sourcePoll):
-		case <-ctx.Done():
-		}
+		_ = tick.Sleep(ctx, sourcePoll)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -26,14 +27,7 @@ func (j *Job) commitDurably(ctx context.Context) error {
 	return j.commits.finish(0)
 }
 
-func (j *Job) isAskedToHalt() bool {
-	select {
-	case <-j.halts:
-		return !j.handover.isActive()
-	default:
-		return false
-	}
-}
+func (j *Job) isAskedToHalt() bool { return tick.IsClosed(j.halts) && !j.handover.isActive() }
 
 // haltSignal returns Config.Halt, or nil while the job would ignore it or has noticed it already.
 func (j *Job) haltSignal() <-chan struct{} {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log/bus"
 	"leat/operators"
 	"leat/operators/joins"
@@ -364,10 +365,8 @@ func (a *aheadQueue) awaitRead() {
 // help prepares batches until done is closed, or there is no room for more.
 func (s *readAhead) help(done <-chan struct{}) {
 	for len(s.active) > 0 {
-		select {
-		case <-done:
+		if tick.IsClosed(done) {
 			return
-		default:
 		}
 		if !s.work() {
 			return

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log/bus"
 	"leat/queries/node/supervisor"
 )
@@ -70,13 +71,6 @@ func (m *Manager) newRunner(e *Entry, shard uint64) *runner {
 	}
 }
 
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // run returns when ctx has ended.
 func (r *runner) run(ctx context.Context) {
 	last, _ := loadReport(r.Docs, r.shard, r.entry) // the next measurement replaces one that cannot be read
@@ -126,7 +120,7 @@ func (r *runner) update(change func(*report)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	change(&r.report)
-	signal(r.changed)
+	tick.Signal(r.changed)
 }
 
 // attempt runs the source until an error occurs. It returns nil only for a paused source.
@@ -154,9 +148,9 @@ func (r *runner) setCondition(c Condition) {
 		if r.since.IsZero() {
 			r.since = r.Node.Clock.Now()
 		}
-		signal(r.reached)
+		tick.Signal(r.reached)
 	}
-	signal(r.changed)
+	tick.Signal(r.changed)
 }
 
 // publish writes the report after each change, until ctx ends.
@@ -178,7 +172,7 @@ func (r *runner) publish(ctx context.Context) {
 		})
 		cancel()
 		if err != nil && r.Node.Sleep(ctx, 5*supervisor.FirstBackoff) {
-			signal(r.changed)
+			tick.Signal(r.changed)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"leat/cluster/state"
 	"leat/cluster/tier/object"
 	"leat/internal/memory"
+	"leat/internal/tick"
 )
 
 const (
@@ -61,14 +62,7 @@ type entry struct {
 	used    time.Time
 }
 
-func (e *entry) isDone() bool {
-	select {
-	case <-e.done:
-		return true
-	default:
-		return false
-	}
-}
+func (e *entry) isDone() bool { return tick.IsClosed(e.done) }
 
 func (e *entry) finish(err error) {
 	e.err, e.doneAt = err, time.Now()

@@ -19,6 +19,7 @@ import (
 	"leat/cmd/internal/cli"
 	"leat/cmd/internal/output"
 	"leat/internal/howto"
+	"leat/internal/tick"
 	"leat/internal/usertext"
 )
 
@@ -180,10 +181,8 @@ func (r *applyRun) awaitRebuilds(ctx context.Context, names []string) error {
 			}
 			seen[name] = true
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := tick.Sleep(ctx, pause); err != nil {
+			return err
 		}
 	}
 	return nil

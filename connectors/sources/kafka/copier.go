@@ -10,6 +10,7 @@ import (
 
 	"leat/codecs/recordbatch"
 	"leat/connectors/kafkaconn"
+	"leat/internal/tick"
 	"leat/log/bus"
 	"leat/queries/node/supervisor"
 	"leat/queries/source"
@@ -246,10 +247,7 @@ func (c *copier) failRequest(err error, partitions ...*partition) {
 	for _, p := range partitions {
 		p.leader.broker = noLeader
 	}
-	select {
-	case c.refresh <- struct{}{}:
-	default:
-	}
+	tick.Signal(c.refresh)
 }
 
 // refreshMetadata asks for metadata after a pause, and from then on periodically.

@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 	"leat/log/tiered"
@@ -89,10 +90,8 @@ func (m *Browser) Search(ctx context.Context, r Search) (Found, error) {
 			found.Records = append(found.Records, record)
 		}
 		end = from
-		select {
-		case <-r.Enough:
+		if tick.IsClosed(r.Enough) {
 			return found.atEnd(p.First), nil
-		default:
 		}
 	}
 	return found.atEnd(p.First), nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/internal/howto"
+	"leat/internal/tick"
 	"leat/log/bus"
 	"leat/queries/results/snapshot"
 	"leat/queries/source"
@@ -59,9 +60,7 @@ func (e *execution) awaitFollowers(ctx context.Context, tables []snapshot.Table)
 	defer cancel()
 	for _, t := range tables {
 		for t.Writer != nil && e.queries.Changes.HasToFollow(ctx, t.Writer) {
-			select {
-			case <-time.After(50 * time.Millisecond):
-			case <-ctx.Done():
+			if tick.Sleep(ctx, 50*time.Millisecond) != nil {
 				return
 			}
 		}

@@ -8,6 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/tick"
 	"leat/queries/results/snapshot"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
@@ -101,9 +102,7 @@ func (k *keptPlan) holds(ctx context.Context, e *execution) bool {
 		return false
 	}
 	table := k.table[0]
-	select {
-	case <-k.changed:
-	default:
+	if !tick.IsClosed(k.changed) {
 		if _, hidden := e.config.Log.Topic(table.Name); k.changed != nil && k.guard == e.Guard && !hidden {
 			return true
 		}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"leat/internal/tick"
 )
 
 // Each write adds a new table, which usually spans all keys. A compaction of the new tables rewrites the whole first
@@ -128,10 +130,7 @@ func (c *scheduler) start(db *pebble.DB) {
 }
 
 func (c *scheduler) wake() {
-	select {
-	case c.woken <- struct{}{}:
-	default:
-	}
+	tick.Signal(c.woken)
 }
 
 // review starts the compaction that Pebble is waiting for, unless that is postponed.

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 )
 
 // pebbleBatch implements Batch.
@@ -120,10 +121,7 @@ func (s *pebbleStore) notify(err error) {
 
 // wakeWriter makes throttle look at the store again.
 func (s *pebbleStore) wakeWriter() {
-	select {
-	case s.progress <- struct{}{}:
-	default:
-	}
+	tick.Signal(s.progress)
 }
 
 // throttle waits until the store can take a write.

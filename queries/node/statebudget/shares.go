@@ -3,6 +3,8 @@ package statebudget
 import (
 	"math"
 	"slices"
+
+	"leat/internal/tick"
 )
 
 // Keyed state can spill to disk, so a query never fails because its keyed state lacks memory. The keyed state of all
@@ -90,10 +92,7 @@ func (b *Budget) divide(caller *shareRequest) (share int64) {
 	recalls := b.wanted+b.borrowed > b.shared()
 	for _, c := range b.requests {
 		if c != caller && (c.held > share || recalls && c.borrowed > 0) {
-			select {
-			case c.pressure <- struct{}{}:
-			default:
-			}
+			tick.Signal(c.pressure)
 		}
 	}
 	return share

@@ -17,6 +17,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"leat/internal/tick"
 )
 
 const (
@@ -100,10 +102,7 @@ func (a *Allowance) isAmongFew(t *Ticket) bool {
 
 // Wake ends the wait of the query for its turn. If it is not waiting, that holds for its next wait.
 func (t *Ticket) Wake() {
-	select {
-	case t.woken <- struct{}{}:
-	default:
-	}
+	tick.Signal(t.woken)
 }
 
 // Woken returns the channel that receives a value after Wake.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"leat/internal/tick"
 	"leat/log/bus"
 	"leat/queries/engine/monitor"
 )
@@ -19,9 +20,7 @@ func (w *waiting) awaitMirror(ctx context.Context, mirror bus.Topic) {
 			w.noticeTable(mirror, cause)
 			return
 		}
-		select {
-		case <-time.After(mirrorCheck):
-		case <-ctx.Done():
+		if tick.Sleep(ctx, mirrorCheck) != nil {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/internal/howto"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/monitor"
@@ -62,9 +63,7 @@ func (r *Reader) AwaitComplete(ctx context.Context, run Run, until time.Time) er
 		if !IsIncomplete(err) || time.Now().After(until) {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if tick.Sleep(ctx, pause) != nil {
 			return context.Cause(ctx)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/iolock"
 	"leat/internal/readscope"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
@@ -54,10 +55,8 @@ func New(
 func (x *Index) SinksTo(topic string) ([]catalogue.Sink, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	select {
-	case <-x.changed:
+	if tick.IsClosed(x.changed) {
 		x.changed = nil
-	default:
 	}
 	if x.changed == nil {
 		changed := x.catalogue.Changed()

@@ -21,6 +21,7 @@ import (
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/internal/tick"
 )
 
 const (
@@ -175,10 +176,7 @@ func (s *Stream) Receive(ctx context.Context) error {
 func (s *Stream) inspect(message []byte) (flush bool) {
 	if len(message) == keepaliveBytes && message[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
 		if message[keepaliveBytes-1] != 0 {
-			select {
-			case s.asked <- struct{}{}:
-			default:
-			}
+			tick.Signal(s.asked)
 		}
 		return true
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/stored/checkpoint"
@@ -79,7 +80,7 @@ func (s *Store) NumPending() int { return len(s.pending) }
 func (s *Store) Done(i int) <-chan struct{} { return s.pending[i].done }
 
 // CanFinishOldest reports whether a commit is pending and FinishOldest would not block.
-func (s *Store) CanFinishOldest() bool { return len(s.pending) > 0 && isClosed(s.pending[0].done) }
+func (s *Store) CanFinishOldest() bool { return len(s.pending) > 0 && tick.IsClosed(s.pending[0].done) }
 
 // pendingAt returns the nth pending commit from the end, so pendingAt(1) is the newest. It returns nil if fewer than n
 // commits are pending.
@@ -125,17 +126,8 @@ func (s *Store) Begin(ctx context.Context, cp checkpoint.Checkpoint, txn bus.Txn
 
 // markSent closes p.sent if it is still open. Only the goroutine that runs the epoch commit p calls it.
 func (p *pendingCommit) markSent() {
-	if !isClosed(p.sent) {
+	if !tick.IsClosed(p.sent) {
 		close(p.sent)
-	}
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
 	}
 }
 
@@ -144,7 +136,7 @@ func isClosed(c <-chan struct{}) bool {
 // then sends p.
 func (s *Store) writeAfter(ctx context.Context, p, before *pendingCommit) error {
 	<-before.sent
-	overlaps := !isClosed(before.done) && !before.attemptFailed.Load()
+	overlaps := !tick.IsClosed(before.done) && !before.attemptFailed.Load()
 	if overlaps {
 		txn := p.txn
 		txn.Follows = &bus.Doc{Key: checkpoint.Key(s.ID), Value: before.value}

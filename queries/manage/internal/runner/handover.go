@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/queries/engine"
 	"leat/queries/output"
@@ -67,10 +68,7 @@ func (h *handover) update(q *catalogue.Query, d demand) {
 // setWriterHalts sets h.writerHalts, and wakes the job if it has to hurry.
 func (h *handover) setWriterHalts(halts bool) {
 	if !h.writerHalts.Swap(halts) && halts {
-		select {
-		case h.writerHalted <- struct{}{}:
-		default:
-		}
+		tick.Signal(h.writerHalted)
 	}
 }
 
@@ -109,14 +107,7 @@ func mustHalt(q *catalogue.Query, d demand) bool {
 	return q.IsHalting() || q.Paused || d == demandHalt && q.Role == catalogue.Current
 }
 
-func (h *handover) isAskedToHalt() bool {
-	select {
-	case <-h.halt:
-		return true
-	default:
-		return false
-	}
-}
+func (h *handover) isAskedToHalt() bool { return tick.IsClosed(h.halt) }
 
 // haltsInVain reports whether the job was asked to halt for a handover that has since been cancelled or has failed.
 func (r *Run) haltsInVain(q *catalogue.Query, d demand) bool {
@@ -150,10 +141,7 @@ func (r *Run) LastPass() *engine.Pass { return r.handover.lastPass.Load() }
 func (u *Runner) HandoverChanged() <-chan struct{} { return u.handedOver }
 
 func (u *Runner) signalHandover() {
-	select {
-	case u.handedOver <- struct{}{}:
-	default:
-	}
+	tick.Signal(u.handedOver)
 }
 
 // waitIfHalted returns the job's error, unless the job has halted. It then blocks until r is stopped, and returns the
