@@ -3,8 +3,10 @@ package codecs
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
+	"leat/internal/lists"
 	"leat/internal/suggest"
 )
 
@@ -84,11 +86,7 @@ func (e *NoFieldError) nearest() string {
 	if len(e.Nearest) == 0 {
 		return ""
 	}
-	quoted := make([]string, len(e.Nearest))
-	for i, name := range e.Nearest {
-		quoted[i] = fmt.Sprintf("%q", name)
-	}
-	return "; did you mean " + strings.Join(quoted, ", ") + "?"
+	return "; did you mean " + lists.Join(e.Nearest, ", ", strconv.Quote) + "?"
 }
 
 // NearestNames returns up to three of names that resemble name, the nearest first. They may differ from name in case

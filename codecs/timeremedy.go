@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"leat/internal/lists"
 )
 
 // CountsDays reports whether u stands for numbers that count days.
@@ -38,11 +40,8 @@ func (e *NoInstant) Remedy() string {
 	if e.Reason == dateOrNumber {
 		field = "string(x)"
 	}
-	calls := make([]string, len(e.Formats))
-	for i, format := range e.Formats {
-		calls[i] = fmt.Sprintf("parse_time(%s, '%s')", field, format)
-	}
-	return "; the expression " + strings.Join(calls, " or ") + ` reads a field x with such values, in the ` +
+	call := func(format string) string { return fmt.Sprintf("parse_time(%s, '%s')", field, format) }
+	return "; the expression " + lists.Join(e.Formats, " or ", call) + ` reads a field x with such values, in the ` +
 		`"time_zone" of the source`
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"leat/cluster/internal/durable"
 	"leat/internal/fault"
+	"leat/internal/lists"
 	"leat/log"
 )
 
@@ -221,11 +222,7 @@ func (id *Identity) check(s *Settings) error {
 }
 
 func names(all []Replica) string {
-	list := make([]string, len(all))
-	for i, r := range all {
-		list[i] = r.ID
-	}
-	return strings.Join(list, ", ")
+	return lists.Join(all, ", ", func(r Replica) string { return r.ID })
 }
 
 func newIdentity(s *Settings) (Identity, error) {

@@ -8,6 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/internal/asked"
+	"leat/internal/lists"
 )
 
 // maxResolutions is the maximum number of pairs of types that one resolution compares.
@@ -518,9 +519,5 @@ func (res *resolver) branch(w, r *node, t *asked.Tree, strict bool) *node {
 }
 
 func unionName(n *node) string {
-	branches := make([]string, len(n.branches))
-	for i, b := range n.branches {
-		branches[i] = b.typeName()
-	}
-	return "[" + strings.Join(branches, ", ") + "]"
+	return "[" + lists.Join(n.branches, ", ", (*node).typeName) + "]"
 }

@@ -12,6 +12,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/protocodec"
 	"leat/internal/fault"
+	"leat/internal/lists"
 )
 
 // schema returns the schema with an ID, including the schemas that it needs.
@@ -92,11 +93,7 @@ func otherLanguage(t Type, text string) string {
 }
 
 func (r *Registry) typeNames() string {
-	var names []string
-	for _, t := range r.Types() {
-		names = append(names, string(t))
-	}
-	return strings.Join(names, ", ")
+	return lists.Join(r.Types(), ", ", func(t Type) string { return string(t) })
 }
 
 // sources returns the texts of all direct and indirect references. Each text comes after those that it needs itself. It

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"leat/internal/lists"
 )
 
 // Questions is the number of questions. The first has the number 1.
@@ -61,9 +63,5 @@ func (t Table) key() string { return listed(t.Columns[:t.KeySize], "%[1]s") }
 
 // listed formats the name and the type of each column, with commas between the columns.
 func listed(columns []Column, form string) string {
-	var texts []string
-	for _, c := range columns {
-		texts = append(texts, fmt.Sprintf(form, c.Name, c.Type))
-	}
-	return strings.Join(texts, ", ")
+	return lists.Join(columns, ", ", func(c Column) string { return fmt.Sprintf(form, c.Name, c.Type) })
 }

@@ -3,11 +3,11 @@ package sink
 import (
 	"cmp"
 	"maps"
-	"strings"
 
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/feature"
+	"leat/internal/lists"
 	"leat/queries/output"
 	"leat/queries/spec"
 )
@@ -145,11 +145,7 @@ func (s *Sink) Text() string {
 	}
 	switch {
 	case s.Key != nil:
-		parts := make([]string, len(s.Key))
-		for i, part := range s.Key {
-			parts[i] = part.Text
-		}
-		text += ", key " + strings.Join(parts, "/")
+		text += ", key " + lists.Join(s.Key, "/", func(part KeyPart) string { return part.Text })
 	case s.KeptKey != NoKeptKey:
 		text += ", key key()"
 	case s.WritesRecords() && !s.Follow:

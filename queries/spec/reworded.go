@@ -2,8 +2,8 @@ package spec
 
 import (
 	"slices"
-	"strings"
 
+	"leat/internal/lists"
 	"leat/queries/sql/sqltext"
 )
 
@@ -30,9 +30,5 @@ func SQLOf(text []byte) string {
 
 // lines returns a text, or the texts in a list.
 func (n *Node) lines() string {
-	var lines []string
-	for _, line := range n.oneOrMore() {
-		lines = append(lines, line.Value.Str)
-	}
-	return strings.Join(lines, "\n")
+	return lists.Join(n.oneOrMore(), "\n", func(line *Node) string { return line.Value.Str })
 }

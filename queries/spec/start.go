@@ -6,11 +6,11 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/lists"
 	"leat/log"
 )
 
@@ -39,11 +39,8 @@ func (s Start) String() string {
 		return "latest"
 	case StartOffset:
 		partitions := slices.Sorted(maps.Keys(s.Offsets))
-		parts := make([]string, len(partitions))
-		for i, p := range partitions {
-			parts[i] = fmt.Sprintf("%d:%d", p, s.Offsets[p])
-		}
-		return "offset {" + strings.Join(parts, ", ") + "}"
+		offset := func(p int32) string { return fmt.Sprintf("%d:%d", p, s.Offsets[p]) }
+		return "offset {" + lists.Join(partitions, ", ", offset) + "}"
 	case StartTimestamp:
 		return "append time " + time.UnixMilli(s.Timestamp).UTC().Format("2006-01-02T15:04:05.000Z")
 	}

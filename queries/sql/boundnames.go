@@ -8,6 +8,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"leat/internal/lists"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
@@ -126,7 +127,7 @@ func (l *level) spell(f field, written string, owner *level, at place) string {
 				path = []string{it.schema, it.name}
 			}
 			if visible, _ := l.item(path, at); visible == it {
-				return quotedNames(append(path, name), ".")
+				return lists.Join(append(path, name), ".", scalar.QuoteName)
 			}
 		}
 	}
@@ -134,14 +135,6 @@ func (l *level) spell(f field, written string, owner *level, at place) string {
 		at.lostMeaning(sqlstate.AmbiguousColumn, "column reference %q is ambiguous", written)
 	}
 	return scalar.QuoteName(f.name)
-}
-
-func quotedNames(list []string, separator string) string {
-	quoted := make([]string, len(list))
-	for i, name := range list {
-		quoted[i] = scalar.QuoteName(name)
-	}
-	return strings.Join(quoted, separator)
 }
 
 // groupsByInput reports whether an element of GROUP BY is the name of an input column. Such a name wins over that of
@@ -223,7 +216,7 @@ func (l *level) spellJoin(j *ast.JoinExpr, kept boundJoin, at place) string {
 	case kept.using == nil:
 		return "ON true"
 	case !kept.needsOn:
-		return "USING (" + quotedNames(kept.using, ", ") + ")"
+		return "USING (" + lists.Join(kept.using, ", ", scalar.QuoteName) + ")"
 	case j.Alias != nil || j.JoinUsingAlias != nil:
 		at.lostMeaning(sqlstate.AmbiguousColumn, "a common column name appears more than once in a side of a join")
 	}

@@ -2,12 +2,12 @@ package sql
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"leat/internal/lists"
 	"leat/internal/suggest"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
@@ -202,13 +202,7 @@ func undefinedColumn(path []string, known []field) error {
 }
 
 // listOf returns the first of some names, for a hint.
-func listOf(names []string) string {
-	const most = 20
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
-}
+func listOf(names []string) string { return lists.Brief(names, 20) }
 
 // nameOf returns the name that Postgres gives an output without AS. A weak name gives way to the type of a cast.
 func nameOf(n *ast.Node) (name string, weak bool) {

@@ -15,6 +15,7 @@ import (
 	"leat/api"
 	"leat/client"
 	"leat/cmd/server"
+	"leat/internal/lists"
 	"leat/internal/usertext"
 )
 
@@ -251,11 +252,7 @@ func known(text *string) string {
 }
 
 func joined(shards []uint64) string {
-	var all []string
-	for _, n := range shards {
-		all = append(all, strconv.FormatUint(n, 10))
-	}
-	return strings.Join(all, ", ")
+	return lists.Join(shards, ", ", func(n uint64) string { return strconv.FormatUint(n, 10) })
 }
 
 // checkShards reports shards without a leader and replicas that are far behind.

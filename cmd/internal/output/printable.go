@@ -6,6 +6,8 @@ import (
 	"io"
 	"strings"
 	"unicode/utf8"
+
+	"leat/internal/lists"
 )
 
 // Control characters in records and names are shown as escapes, so that they cannot move the cursor of a terminal. So
@@ -68,22 +70,13 @@ func (t TextWriter) write(text []byte) (int, error) {
 				body, end = body[:len(body)-1], "\r\n"
 			}
 		}
-		for i, part := range strings.Split(body, "\t") {
-			b.WriteString(separated(i, "\t") + Printable(part))
-		}
+		b.WriteString(lists.Join(strings.Split(body, "\t"), "\t", Printable))
 		b.WriteString(end)
 	}
 	if _, err := io.WriteString(t.W, b.String()); err != nil {
 		return 0, err
 	}
 	return len(text), nil
-}
-
-func separated(i int, separator string) string {
-	if i == 0 {
-		return ""
-	}
-	return separator
 }
 
 // controlsInJSON is like controls, for the characters that JSON allows in strings.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/internal/lists"
 )
 
 // Matches returns the full names that name can stand for: name itself if it is in the list, otherwise those that end
@@ -45,10 +46,4 @@ func Resolve(name string, full []string, lacks string) (string, error) {
 	}
 }
 
-func list(names []string) string {
-	const shown = 8
-	if len(names) > shown {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
-	}
-	return strings.Join(names, ", ")
-}
+func list(names []string) string { return lists.Brief(names, 8) }

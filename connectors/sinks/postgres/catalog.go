@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"leat/internal/lists"
 )
 
 // tableShape is what the catalog of Postgres says about a table.
@@ -217,11 +219,7 @@ func (s *tableShape) permits(commands ...string) error {
 func quoted(name string) string { return pgx.Identifier{name}.Sanitize() }
 
 func quotedList(names []string) string {
-	list := make([]string, len(names))
-	for i, name := range names {
-		list[i] = quoted(name)
-	}
-	return strings.Join(list, ", ")
+	return lists.Join(names, ", ", quoted)
 }
 
 // literal returns a string constant, for statements that take no parameters.

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/internal/lists"
 	"leat/queries/source/store"
 )
 
@@ -65,12 +65,9 @@ func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok
 func (cp *copier) readUnchanged(t *table, s *scratch) (found bool, err error) {
 	c := cp.tables.copying
 	c.urgent = c.rowBatches != nil
-	columns := make([]string, len(s.after.Unchanged))
-	for i, column := range s.after.Unchanged {
-		columns[i] = pgsql.QuoteName(c.shape.Columns[column].Name)
-	}
+	columns := lists.Join(s.after.Unchanged, ", ", func(i int) string { return pgsql.QuoteName(c.shape.Columns[i].Name) })
 	sql := fmt.Sprintf("SELECT pg_current_snapshot(), r.* FROM (SELECT) one LEFT JOIN (SELECT true, %s FROM %s WHERE %s) "+
-		"r ON true", strings.Join(columns, ", "), c.from, c.order.Equal(s.keyTexts))
+		"r ON true", columns, c.from, c.order.Equal(s.keyTexts))
 	for attempt := 0; ; attempt++ {
 		var result *pgconn.Result
 		err := cp.control.Use(cp.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {

@@ -7,10 +7,10 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"leat/codecs"
 	"leat/internal/howto"
+	"leat/internal/lists"
 	"leat/log/bus"
 	"leat/queries/manage/change"
 	"leat/queries/spec"
@@ -300,11 +300,8 @@ func isAboutRow(err error) bool {
 func (e *execution) readColumns(
 	ctx context.Context, d *sqltable.Definition, columns []string,
 ) (filled []string, _ error) {
-	outputs := make([]string, len(columns))
-	for i, name := range columns {
-		outputs[i] = "max(octet_length(" + scalar.QuoteName(name) + "::text))"
-	}
-	s, err := sql.ParseSelect("SELECT " + strings.Join(outputs, ", ") + " FROM t")
+	longest := func(name string) string { return "max(octet_length(" + scalar.QuoteName(name) + "::text))" }
+	s, err := sql.ParseSelect("SELECT " + lists.Join(columns, ", ", longest) + " FROM t")
 	if err != nil {
 		return nil, err
 	}

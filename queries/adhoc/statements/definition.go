@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/internal/lists"
 	"leat/queries/spec/sqltable"
 	"leat/queries/sql"
 	"leat/queries/sql/sqltext"
@@ -21,11 +22,7 @@ func withColumnNames(text string, names []string) string {
 }
 
 func quotedList(names []string) string {
-	quoted := make([]string, len(names))
-	for i, name := range names {
-		quoted[i] = `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
-	}
-	return strings.Join(quoted, ", ")
+	return lists.Join(names, ", ", func(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` })
 }
 
 func definitionOfView(d *sqltable.Definition) string {

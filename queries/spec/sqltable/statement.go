@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/internal/lists"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
@@ -123,11 +124,7 @@ func createView(
 }
 
 func nameList(names []string) string {
-	quoted := make([]string, len(names))
-	for i, name := range names {
-		quoted[i] = scalar.QuoteName(name)
-	}
-	return "(" + strings.Join(quoted, ", ") + ")"
+	return "(" + lists.Join(names, ", ", scalar.QuoteName) + ")"
 }
 
 // block puts each element of a list on a line, so that a change of one is a change of one line.

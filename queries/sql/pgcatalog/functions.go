@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"leat/codecs"
+	"leat/internal/lists"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqltype"
@@ -183,11 +184,8 @@ func functionTypes(column string) evaluator {
 		if !oids[0].IsNumber() {
 			oids = sqltype.Of(sqltype.OID).ArrayOf().Unpack(oids[0]).Elements
 		}
-		var names []string
-		for _, oid := range oids {
-			names = append(names, c.typeSpelling(uint32(sqltype.Integer(oid))))
-		}
-		return strings.Join(names, ", "), nil
+		spelling := func(oid codecs.Value) string { return c.typeSpelling(uint32(sqltype.Integer(oid))) }
+		return lists.Join(oids, ", ", spelling), nil
 	}
 }
 

@@ -3,8 +3,8 @@ package scalar
 import (
 	"maps"
 	"slices"
-	"strings"
 
+	"leat/internal/lists"
 	"leat/internal/suggest"
 	"leat/queries/sql/sqlstate"
 )
@@ -75,11 +75,8 @@ func explained(err error, name string, candidates []*signature) error {
 	case e == nil || e.Code != sqlstate.UndefinedFunction || len(candidates) > mostListed:
 		return err
 	case len(candidates) > 0:
-		var forms []string
-		for _, s := range candidates {
-			forms = append(forms, s.text(name))
-		}
-		return e.WithHint("%s Available: %s.", e.Hint, strings.Join(forms, "; "))
+		forms := lists.Join(candidates, "; ", func(s *signature) string { return s.text(name) })
+		return e.WithHint("%s Available: %s.", e.Hint, forms)
 	case suggest.Instead(volatile, name) != "":
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s() is not supported, because results must be repeatable",
 			name).WithHint("%s", suggest.Instead(volatile, name))

@@ -21,6 +21,7 @@ import (
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
 	"leat/connectors/sources/postgres/pgtext"
+	"leat/internal/lists"
 )
 
 const (
@@ -224,11 +225,7 @@ func (c *reader) readChunk(conn *pgconn.PgConn, limit int) error {
 
 // ColumnList returns the names of columns as a list for SELECT.
 func ColumnList(columns []introspect.Column) string {
-	names := make([]string, len(columns))
-	for i, column := range columns {
-		names[i] = pgsql.QuoteName(column.Name)
-	}
-	return strings.Join(names, ", ")
+	return lists.Join(columns, ", ", func(c introspect.Column) string { return pgsql.QuoteName(c.Name) })
 }
 
 // definitionSQL returns a query for three things that may have changed since the copy began: the OID that the table's

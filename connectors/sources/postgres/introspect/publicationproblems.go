@@ -4,9 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/internal/lists"
 )
 
 // lastly ends the messages whose SQL publishes tables.
@@ -84,20 +85,12 @@ func (s *snapshot) createSQL(name string, tables []*class) string {
 }
 
 func tableList(tables []*class) string {
-	names := make([]string, len(tables))
-	for i, c := range tables {
-		names[i] = c.Name
-	}
-	return strings.Join(names, ", ")
+	return lists.Join(tables, ", ", func(c *class) string { return c.Name })
 }
 
 // memberList is like tableList, for a statement that publishes the tables.
 func memberList(tables []*class) string {
-	members := make([]string, len(tables))
-	for i, c := range tables {
-		members[i] = c.memberSQL()
-	}
-	return strings.Join(members, ", ")
+	return lists.Join(tables, ", ", (*class).memberSQL)
 }
 
 // others ends the messages whose SQL changes what a publication sends.

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/internal/lists"
 )
 
 //go:embed snapshot.sql
@@ -132,11 +134,7 @@ func (c *class) column(name string) attribute {
 
 // columnList returns the names of columns as SQL has them in parentheses.
 func (c *class) columnList(names []string) string {
-	quoted := make([]string, len(names))
-	for i, name := range names {
-		quoted[i] = c.column(name).Quoted
-	}
-	return strings.Join(quoted, ", ")
+	return lists.Join(names, ", ", func(name string) string { return c.column(name).Quoted })
 }
 
 // load reads the snapshot in two round trips.

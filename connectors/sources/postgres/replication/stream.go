@@ -21,6 +21,7 @@ import (
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/internal/lists"
 	"leat/internal/tick"
 )
 
@@ -109,12 +110,9 @@ func (s *Stream) EnableConfirming() { s.confirming.Store(true) }
 // Start begins streaming: Postgres sends the transactions whose commit records begin at or after startLSN. If the
 // slot's confirmed position is later than startLSN, Postgres silently starts at the confirmed position instead.
 func (s *Stream) Start(ctx context.Context, slot string, publications []string, startLSN pglogrepl.LSN) error {
-	names := make([]string, len(publications))
-	for i, name := range publications {
-		names[i] = pgsql.QuoteName(name)
-	}
+	names := lists.Join(publications, ",", pgsql.QuoteName)
 	options := pglogrepl.StartReplicationOptions{PluginArgs: []string{
-		"proto_version '1'", "messages 'true'", "publication_names " + pgsql.QuoteText(strings.Join(names, ",")),
+		"proto_version '1'", "messages 'true'", "publication_names " + pgsql.QuoteText(names),
 	}}
 	if err := pglogrepl.StartReplication(ctx, s.conn, slot, startLSN, options); err != nil {
 		return fmt.Errorf("start to read the slot %s: %w", slot, err)

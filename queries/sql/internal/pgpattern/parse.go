@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"leat/internal/lists"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -164,11 +165,7 @@ func (p *parser) alternatives(depth int) *node {
 }
 
 func joined(parts []*node, separator string) string {
-	texts := make([]string, len(parts))
-	for i, part := range parts {
-		texts[i] = part.re2
-	}
-	return strings.Join(texts, separator)
+	return lists.Join(parts, separator, func(part *node) string { return part.re2 })
 }
 
 func (p *parser) skipIgnored() {
