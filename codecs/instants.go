@@ -192,11 +192,12 @@ func (u TimeUnit) milliseconds(n int64) (ms int64, ok bool) {
 	case per < 1000:
 		return n * 1000, n <= math.MaxInt64/1000 && n >= math.MinInt64/1000
 	default:
-		return floorDiv(n, per/1000), true
+		return FloorDiv(n, per/1000), true
 	}
 }
 
-func floorDiv(n, by int64) int64 {
+// FloorDiv returns the quotient, rounded down. The divisor is positive.
+func FloorDiv(n, by int64) int64 {
 	q := n / by
 	if n%by < 0 {
 		q--

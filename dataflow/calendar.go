@@ -3,6 +3,8 @@ package dataflow
 import (
 	"sync/atomic"
 	"time"
+
+	"leat/codecs"
 )
 
 // Calendar converts event times to calendar time, in which windows of days, weeks and months are computed. Calendar
@@ -132,12 +134,7 @@ func (c *Calendar) Begin(s Time) Time {
 }
 
 // floor returns the greatest multiple of size that is not above n.
-func floor(n, size int64) int64 {
-	if into := n % size; into < 0 {
-		return n - into - size
-	}
-	return n - n%size
-}
+func floor(n, size int64) int64 { return codecs.FloorDiv(n, size) * size }
 
 // Start returns the first event time of the window that contains t. The windows have the length sizeMs, and follow each
 // other without gaps.

@@ -20,12 +20,12 @@ import (
 	"leat/api/access"
 	"leat/api/gate"
 	"leat/api/httperror"
-	"leat/api/postgres/pgvalue"
 	"leat/api/postgres/session"
 	"leat/api/queries"
 	"leat/internal/fault"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
 )
 
 // maxLoginBytes limits each message of a client that has not logged in.
@@ -238,7 +238,7 @@ func settingsOf(params map[string]string, id int32) (v *settings.Values, err err
 		rest = rest[len(found[0]):]
 	}
 	for _, name := range slices.Sorted(maps.Keys(params)) {
-		err = cmp.Or(err, pgvalue.CheckText(params[name]))
+		err = cmp.Or(err, sqltype.CheckText(params[name]))
 		if err == nil && name != "user" && name != "database" && name != "options" {
 			v, err = v.With(name, params[name])
 		}

@@ -89,7 +89,7 @@ func (p *parser) named(name, namespace string) (*node, error) {
 	if k, ok := primitive(name); ok {
 		return &node{kind: k}, nil
 	}
-	full := qualify(name, namespace)
+	full := Qualify(name, namespace)
 	if n := cmp.Or(p.names[full], p.names[name]); n != nil {
 		return n, nil
 	}
@@ -107,7 +107,8 @@ func (p *parser) named(name, namespace string) (*node, error) {
 	return nil, fmt.Errorf("unknown type %q", full)
 }
 
-func qualify(name, namespace string) string {
+// Qualify returns the full name for a name that is used in a namespace.
+func Qualify(name, namespace string) string {
 	if namespace == "" || strings.Contains(name, ".") {
 		return name
 	}

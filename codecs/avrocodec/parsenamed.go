@@ -23,7 +23,7 @@ func (p *parser) define(n *node, v map[string]any, namespace string) (inside str
 			namespace = space
 		}
 	}
-	n.name = qualify(name, namespace)
+	n.name = Qualify(name, namespace)
 	if err := p.checkFullName(n.name); err != nil {
 		return "", err
 	}
@@ -44,7 +44,7 @@ func (p *parser) define(n *node, v map[string]any, namespace string) (inside str
 		if err := p.checkFullName(alias); err != nil {
 			return "", err
 		}
-		n.aliases[i] = qualify(alias, inside)
+		n.aliases[i] = Qualify(alias, inside)
 		n.also[unqualified(alias)] = true
 	}
 	p.names[n.name] = n

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/avrocodec"
 )
 
 // avroNormal converts Avro schemas to their normal form. Types have their full names, and each type is defined where it
@@ -44,15 +45,8 @@ func avroNames(v map[string]any, namespace string) (full, inside string) {
 	if given, ok := v["namespace"].(string); ok {
 		namespace = given
 	}
-	full = qualified(name, namespace)
+	full = avrocodec.Qualify(name, namespace)
 	return full, full[:max(strings.LastIndexByte(full, '.'), 0)]
-}
-
-func qualified(name, namespace string) string {
-	if namespace == "" || strings.Contains(name, ".") {
-		return name
-	}
-	return namespace + "." + name
 }
 
 // defines reports whether an object is the definition of a named type.
@@ -128,7 +122,7 @@ func (n *avroNormal) named(name, namespace string) any {
 	case "null", "boolean", "int", "long", "float", "double", "bytes", "string":
 		return name
 	}
-	full := qualified(name, namespace)
+	full := avrocodec.Qualify(name, namespace)
 	if _, known := n.types[full]; !known && !n.written[full] {
 		full = name // of a type without a namespace
 	}
@@ -182,7 +176,7 @@ func normalAliases(v map[string]any, namespace string) {
 	list := make([]string, 0, len(given))
 	for _, alias := range given {
 		name, _ := alias.(string)
-		list = append(list, qualified(name, namespace))
+		list = append(list, avrocodec.Qualify(name, namespace))
 	}
 	slices.Sort(list)
 	v["aliases"] = slices.Compact(list)

@@ -61,10 +61,10 @@ func (n *names) addAvro(schema any, namespace string) {
 
 // fullName qualifies a name, unless the result would be too long to be valid.
 func fullName(name, namespace string) string {
-	if namespace == "" || strings.Contains(name, ".") || len(namespace) > avrocodec.MaxNameBytes {
+	if len(namespace) > avrocodec.MaxNameBytes {
 		return name
 	}
-	return namespace + "." + name
+	return avrocodec.Qualify(name, namespace)
 }
 
 // addRefs adds the other documents that a JSON Schema refers to.

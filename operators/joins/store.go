@@ -4,6 +4,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"leat/codecs"
 	"leat/dataflow"
 	"leat/log"
 )
@@ -81,13 +82,7 @@ func (r *chunkRow) bytes() int64 { return rowBytes + int64(r.end-r.at) }
 // logged returns the approximate size of the row's entry in the state log.
 func (r *chunkRow) logged() int64 { return entryBytes + int64(r.end-r.at) }
 
-func bucketOf(t dataflow.Time, length int64) int64 {
-	n := int64(t) / length
-	if int64(t)%length < 0 {
-		n--
-	}
-	return n
-}
+func bucketOf(t dataflow.Time, length int64) int64 { return codecs.FloorDiv(int64(t), length) }
 
 // add adds a row whose key and cells have been appended to the data of the chunk that is open. intake.addRun
 // does the work of this method and of chunk.add for many rows.

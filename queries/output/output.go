@@ -2,7 +2,9 @@
 package output
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -244,4 +246,16 @@ func FilterError(cause error) error {
 func Details(headers log.Headers) []byte {
 	details, _ := headers.Get([]byte(operators.DetailsHeader))
 	return details
+}
+
+// OneLine returns a row without line breaks. A whole record has those with which it was produced.
+func OneLine(row []byte) []byte {
+	if bytes.IndexByte(row, '\n') < 0 && bytes.IndexByte(row, '\r') < 0 {
+		return row
+	}
+	var line bytes.Buffer
+	if json.Compact(&line, row) != nil {
+		return row
+	}
+	return line.Bytes()
 }

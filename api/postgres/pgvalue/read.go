@@ -28,16 +28,10 @@ func Read(t sqltype.Type, data []byte, inBinary bool, zone *time.Location) (code
 		return v, r.err
 	}
 	text := string(data)
-	if err := CheckText(text); err != nil {
+	if err := sqltype.CheckText(text); err != nil {
 		return codecs.Value{}, err
 	}
 	return t.ParseIn(text, zone)
-}
-
-// CheckText returns an error unless a text is UTF-8 without a zero.
-func CheckText(text string) error {
-	_, err := sqltype.Of(sqltype.Text).Parse(text)
-	return err
 }
 
 // reader reads binary data. It keeps the first error, and its results are of no use after that.
@@ -193,7 +187,7 @@ func (r *reader) array(t sqltype.Type) codecs.Value {
 		length, first := r.int(4), r.int(4)
 		a.Lengths, count = append(a.Lengths, int(length)), count*length
 		r.require(length >= 0 && count <= int64(len(r.rest)/4))
-		if r.err == nil && first != firstIndex(t) && count > 0 {
+		if r.err == nil && first != int64(t.FirstSubscript()) && count > 0 {
 			r.err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "arrays with bounds are not supported")
 		}
 	}

@@ -149,17 +149,10 @@ func appendArray(dst []byte, t sqltype.Type, a sqltype.Array) []byte {
 	}
 	dst = appendInt(appendInt(appendInt(dst, int64(len(a.Lengths)), 4), hasNull, 4), int64(t.Element().OID()), 4)
 	for _, length := range a.Lengths {
-		dst = appendInt(appendInt(dst, int64(length), 4), firstIndex(t), 4)
+		dst = appendInt(appendInt(dst, int64(length), 4), int64(t.FirstSubscript()), 4)
 	}
 	for _, element := range a.Elements {
 		dst = AppendField(dst, t.Element(), element, true, sqltype.Style{})
 	}
 	return dst
-}
-
-func firstIndex(t sqltype.Type) int64 {
-	if t.Vector {
-		return 0
-	}
-	return 1
 }

@@ -301,7 +301,7 @@ func (w *writer) copyRow(r *copytext.Reader, a *assignment) error {
 		}
 		field, ended, err := r.Next()
 		last, a.row[column] = ended, codecs.NullValue()
-		if err = cmp.Or(err, checkText(field.Text)); err == nil && !field.Null {
+		if err = cmp.Or(err, sqltype.CheckText(field.Text)); err == nil && !field.Null {
 			a.row[column], err = c.Type.ParseIn(field.Text, w.Settings.Zone())
 		}
 		if err != nil {

@@ -51,7 +51,7 @@ func paramOf(value json.RawMessage) (*scalar.Expr, error) {
 	default:
 		return scalar.Number(string(value))
 	}
-	return scalar.Text(text), checkText(text)
+	return scalar.Text(text), sqltype.CheckText(text)
 }
 
 // literalOf returns the content of a string, and the JSON of any other value.
@@ -60,9 +60,4 @@ func literalOf(value json.RawMessage) (text string) {
 		return string(value)
 	}
 	return text
-}
-
-func checkText(text string) error {
-	_, err := sqltype.Of(sqltype.Text).Parse(text)
-	return err
 }

@@ -10,6 +10,7 @@ import (
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltext"
+	"leat/queries/sql/sqltype"
 )
 
 // A client without a session cannot prepare a SELECT by key, and often writes the key into its text. So the executor
@@ -108,7 +109,7 @@ func literal(token string) *scalar.Expr {
 	case '0' <= token[0] && token[0] <= '9':
 		number, _ := scalar.Number(token) // it is nil after an error
 		return number
-	case token[0] == '\'' && last > 0 && strings.IndexByte(token[1:], '\'') == last-1 && checkText(token) == nil:
+	case token[0] == '\'' && last > 0 && strings.IndexByte(token[1:], '\'') == last-1 && sqltype.CheckText(token) == nil:
 		return scalar.Text(token[1:last])
 	}
 	return nil

@@ -4,12 +4,12 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/json"
 	"io"
 	"slices"
 
 	"leat/codecs"
 	"leat/codecs/recordfile"
+	"leat/queries/output"
 )
 
 // exportBytes is the size of the pieces in which rows are written.
@@ -19,24 +19,12 @@ const exportBytes = 64 << 10
 func (rows *Rows) WriteNDJSON(ctx context.Context, to io.Writer) error {
 	w := bufio.NewWriterSize(to, exportBytes)
 	for row := range rows.All(ctx) {
-		_, _ = w.Write(oneLine(row)) // the next write reports the error
+		_, _ = w.Write(output.OneLine(row)) // the next write reports the error
 		if err := w.WriteByte('\n'); err != nil {
 			return err
 		}
 	}
 	return w.Flush()
-}
-
-// oneLine returns a row without line breaks. A whole record has those with which it was produced.
-func oneLine(row []byte) []byte {
-	if bytes.IndexByte(row, '\n') < 0 && bytes.IndexByte(row, '\r') < 0 {
-		return row
-	}
-	var line bytes.Buffer
-	if json.Compact(&line, row) != nil {
-		return row
-	}
-	return line.Bytes()
 }
 
 // maxColumns is the number of columns that a spreadsheet can have.

@@ -375,7 +375,7 @@ func (s *Subscription) change(values []codecs.Value, row []byte) Change {
 		key = codecs.AppendJSON(key, recordkey.Printable(v))
 	}
 	if row != nil {
-		row = oneLine(output.Readable(row))
+		row = output.OneLine(output.Readable(row))
 	}
 	return Change{append(key, ']'), row}
 }

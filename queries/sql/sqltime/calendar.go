@@ -34,14 +34,6 @@ func OutOfRange(what string) error {
 	return sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, "%s out of range", what)
 }
 
-// floorDiv returns the quotient, rounded down. The divisor is positive.
-func floorDiv(n, by int64) int64 {
-	if n%by < 0 {
-		return n/by - 1
-	}
-	return n / by
-}
-
 // Civil returns a finite date or timestamp in UTC. The year 0 is 1 BC.
 func Civil(x Value) time.Time {
 	return time.Unix(x.Days*(Day/Second)+x.Micros/Second, x.Micros%Second*1000).UTC()
@@ -69,7 +61,7 @@ func Date(days int64) (Value, error) {
 
 // Timestamp returns the timestamp so many days and microseconds after 1970.
 func Timestamp(days, micros int64) (Value, error) {
-	carried := floorDiv(micros, Day)
+	carried := codecs.FloorDiv(micros, Day)
 	if days += carried; days < temporal.FirstDay || days > temporal.LastDay {
 		return Value{}, OutOfRange("timestamp")
 	}
@@ -88,7 +80,7 @@ func FromEpoch(seconds float64) (Value, error) {
 }
 
 // Wrapped returns the time of day so many microseconds after a midnight.
-func Wrapped(micros int64) int64 { return micros - floorDiv(micros, Day)*Day }
+func Wrapped(micros int64) int64 { return micros - codecs.FloorDiv(micros, Day)*Day }
 
 // Round keeps so many digits after the seconds.
 func Round(l codecs.Logical, x Value, digits int) (Value, error) {
@@ -193,7 +185,7 @@ func Bin(stride, x, origin Value) (Value, error) {
 	case length <= 0:
 		return x, sqlstate.Errorf(sqlstate.DatetimeFieldOverflow, "stride must be greater than zero")
 	}
-	return Timestamp(x.Days, x.Micros-(distance-floorDiv(distance, length)*length))
+	return Timestamp(x.Days, x.Micros-(distance-codecs.FloorDiv(distance, length)*length))
 }
 
 // carry moves whole units from a smaller part of an interval to a larger one, and gives both the same sign.

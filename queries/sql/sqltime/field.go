@@ -216,7 +216,7 @@ func (f Field) ofDate(t time.Time) int {
 	case dayOfYear:
 		return t.YearDay()
 	case decade:
-		return int(floorDiv(int64(t.Year()), 10))
+		return int(codecs.FloorDiv(int64(t.Year()), 10))
 	case week:
 		_, n := t.ISOWeek()
 		return n
@@ -251,7 +251,7 @@ func (f Field) Truncate(l codecs.Logical, x Value) (Value, error) {
 		first = 1
 	}
 	months, length := (int64(t.Year())-first)*12+int64(t.Month())-1, units[f].Months
-	return Timestamp(DaysOf(first, floorDiv(months, length)*length+1, 1), 0)
+	return Timestamp(DaysOf(first, codecs.FloorDiv(months, length)*length+1, 1), 0)
 }
 
 // TruncateIn truncates an instant by the clocks of a zone. Units below a day keep the offset that the instant has.

@@ -176,3 +176,9 @@ func parseUUID(text string) (codecs.Value, error) {
 	}
 	return codecs.StringValue(text), nil
 }
+
+// CheckText returns an error unless a text is UTF-8 without a zero.
+func CheckText(text string) error {
+	_, err := Of(Text).Parse(text)
+	return err
+}
