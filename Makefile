@@ -300,8 +300,3 @@ bench: ## run the benchmarks, and write docs/benchmarks.md
 .PHONY: microbench
 microbench:
 	$(GO) test ./... -run '^$$' -bench . -benchtime 1s
-
-# Other names of targets, which scripts may use.
-.PHONY: drills clients
-drills: test-all
-clients: test-clients
