@@ -28,7 +28,7 @@ func HighestBefore(
 	if err != nil {
 		return 0, err
 	}
-	built, err := p.Build([]plan.Partitions{{Count: int(partition) + 1, Began: int(partition) + 1}}, values)
+	built, err := p.Build([]plan.Partitions{{Count: int(partition) + 1, Began: int(partition) + 1}}, values, nil)
 	if err != nil {
 		return 0, err
 	}

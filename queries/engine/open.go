@@ -73,13 +73,12 @@ func (j *Job) restore(ctx context.Context) error {
 // build makes the operators and readers as the checkpoint describes them.
 func (j *Job) build(ctx context.Context) error {
 	saved := j.store.Saved.SavedEpoch()
-	built, err := j.plan.Build(input.PartitionsOf(saved), j.flow.values)
+	built, err := j.plan.Build(input.PartitionsOf(saved), j.flow.values, j.lacks)
 	if err != nil {
 		return err
 	}
 	j.repeatLateDrops(built.TemporalJoins)
-	built.Hashes.Job, built.Hashes.Unsaved = j.store.Saved.Generation, func() bool { return j.lacks(feature.Changes) }
-	*built.PlainTimes = func() bool { return j.lacks(feature.Meanings) }
+	built.Hashes.Job = j.store.Saved.Generation
 	j.workers.readAhead = newReadAhead(ctx, &j.flow, &j.state.Keyed)
 	j.flow.setOperators(ctx, &built, j.workers.readAhead)
 	j.state.Open(&built, j.flow.crew, j.options.forState(j.plan))

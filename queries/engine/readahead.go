@@ -272,7 +272,7 @@ func (a *aheadQueue) batchRows() int {
 
 // newFront returns an empty front with a new copy of the graph, or nil if the plan cannot be built.
 func (s *readAhead) newFront() *front {
-	built, err := s.flow.plan.Build(s.flow.sources.Partitions, s.flow.values)
+	built, err := s.flow.plan.Build(s.flow.sources.Partitions, s.flow.values, nil)
 	if err != nil {
 		return nil
 	}

@@ -140,7 +140,7 @@ func (p *Plan) hasLateRows(ctx context.Context, source int, records []log.Record
 	trial := *p
 	trial.Changes, trial.PairsOnArrival, trial.Sources = false, false, slices.Clone(p.Sources)
 	trial.Sources[source].MaxOutOfOrderness += moreMs
-	built, err := trial.Build(slices.Repeat([]Partitions{{Count: 1, Began: 1}}, len(p.Sources)), nil)
+	built, err := trial.Build(slices.Repeat([]Partitions{{Count: 1, Began: 1}}, len(p.Sources)), nil, nil)
 	if err != nil || built.Graph.Open() != nil {
 		return false
 	}

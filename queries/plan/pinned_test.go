@@ -101,7 +101,7 @@ func (q *pinnedQuery) describe(ctx context.Context) string {
 	for i := range partitions {
 		partitions[i] = Partitions{Count: 1, Began: 1}
 	}
-	built, err := p.Build(partitions, nil)
+	built, err := p.Build(partitions, nil, nil)
 	if err != nil {
 		return err.Error()
 	}

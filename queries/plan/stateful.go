@@ -126,7 +126,7 @@ func (p *Plan) Misfit(cause error) error {
 
 // statefulNodes builds the plan, and returns its stateful operators in graph order.
 func (p *Plan) statefulNodes() ([]statecompat.StatefulNode, error) {
-	built, err := p.Build(slices.Repeat([]Partitions{{Count: 1, Began: 1}}, len(p.Sources)), nil)
+	built, err := p.Build(slices.Repeat([]Partitions{{Count: 1, Began: 1}}, len(p.Sources)), nil, nil)
 	return built.stateful, err
 }
 

@@ -75,7 +75,7 @@ func TestStateIsFoundByID(t *testing.T) {
 		for i := range stored {
 			stored[i].Number = 10 + i
 		}
-		built, err := compileStateful(t, joinOfTables, c.change(stored)).Build([]Partitions{{4, 4}, {4, 2}}, nil)
+		built, err := compileStateful(t, joinOfTables, c.change(stored)).Build([]Partitions{{4, 4}, {4, 2}}, nil, nil)
 		switch {
 		case c.want == nil && fault.KindOf(err) != fault.Conflict, c.want != nil && err != nil:
 			t.Errorf("%s: error %v", name, err)

@@ -59,7 +59,7 @@ func TestTreeWithoutSpec(t *testing.T) {
 		t.Fatalf("the spec has the plan %v and the problems %s", want, problems)
 	}
 	describe := func(p *Plan) string {
-		built, err := p.Build([]Partitions{{Count: 2, Began: 2}}, nil)
+		built, err := p.Build([]Partitions{{Count: 2, Began: 2}}, nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -50,7 +50,7 @@ func (e *caseRun) checkAccounted(killed bool) error {
 	if slices.ContainsFunc(e.plan.Sources, func(s plan.Source) bool { return s.Apart }) {
 		return nil // the checkpoint does not say up to which watermark of these sources the state has expired
 	}
-	built, err := e.plan.Build(partitions, e.held)
+	built, err := e.plan.Build(partitions, e.held, nil)
 	if err != nil {
 		return err
 	}

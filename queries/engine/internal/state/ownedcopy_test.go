@@ -26,7 +26,7 @@ func TestCopyAfterATakeover(t *testing.T) {
 		if _, err := logs.Load(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		built, err := p.Build([]plan.Partitions{{Count: 1, Began: 1}}, nil)
+		built, err := p.Build([]plan.Partitions{{Count: 1, Began: 1}}, nil, nil)
 		if err := errors.Join(err, logs.Commit(t.Context(), checkpoint.Checkpoint{Owner: owner}, bus.Txn{})); err != nil {
 			t.Fatal(err)
 		}
