@@ -39,16 +39,18 @@ func (f *flow) stopOnError(o *epochoutput.Buffer) error {
 			return &MisfitError{m, "stopped at " + record, stopped("")}
 		case f.plan.StopOnError:
 			return stopped(`; "on_error" is "stop"`)
-		case d.Grouped && f.strictness != nil && !f.plan.MayLeaveOut(""):
+		case d.Grouped && f.isStrict() && !f.plan.MayLeaveOut(""):
 			return stopped("; correct the expression, or add " + f.plan.Subject().OnError() + " to leave out such rows")
 		}
 	}
 	return nil
 }
 
+func (f *flow) isStrict() bool { return f.strictness != nil && !f.repeats }
+
 func (f *flow) stopsAt(m sqltable.Misfit) bool {
 	switch {
-	case f.strictness == nil:
+	case !f.isStrict():
 		return false
 	case f.strictness.Tolerates == nil:
 		return !f.plan.MayLeaveOut(m.Table)
@@ -59,5 +61,5 @@ func (f *flow) stopsAt(m sqltable.Misfit) bool {
 // skipsFailedChanges reports whether the changes of groups that fail are no dead letters. The group of a window becomes
 // one when it closes, if it still fails then. A running group may never close, so Strictness does not wait for that.
 func (f *flow) skipsFailedChanges() bool {
-	return !f.plan.Tables && (f.strictness == nil || f.plan.Window == nil || !f.plan.Window.Running)
+	return !f.plan.Tables && (!f.isStrict() || f.plan.Window == nil || !f.plan.Window.Running)
 }

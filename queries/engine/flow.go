@@ -36,11 +36,12 @@ type flow struct {
 	account *statebudget.Account
 	lease   *admission.Lease // only the job's goroutine uses it
 
-	awaitsStore bool // the job waits for records that the object store does not deliver, instead of failing
-	// passesLateRows is set if no late row fails the job: its caller sees them, or it repeats what has been committed.
-	passesLateRows bool
-
-	strictness *Strictness // may be nil
+	// transient is Config.Transient. A client waits for such a job and sees its late rows, so it neither waits for the
+	// object store nor fails at a late row.
+	transient  bool
+	strictness *Strictness // may be nil; see isStrict
+	// repeats is set while the job repeats committed epochs, whose late rows and dead letters must not fail it.
+	repeats bool
 
 	built    *plan.Pipeline
 	graph    *dataflow.Graph // built.Graph
@@ -153,7 +154,7 @@ const CodeLateRow = "late_row"
 // stopAtLateRow returns an error if the current operation of o, a batch of r, has a late row that the query may not
 // leave out. The epoch is then not committed.
 func (f *flow) stopAtLateRow(o *epochoutput.Buffer, r *input.Reader) error {
-	if f.passesLateRows || !f.plan.StopsAtLateRows(r.Source) {
+	if f.transient || f.repeats || !f.plan.StopsAtLateRows(r.Source) {
 		return nil
 	}
 	offset, behindMs, found := o.FirstLateRow()

@@ -75,10 +75,8 @@ func (j *Job) recompute(ctx context.Context) error {
 
 // readAgainTo rereads all partitions up to their offsets in target (phase 1).
 func (j *Job) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) error {
-	// These epochs are already committed, so their late rows and dead letters must not fail the job.
-	strictness := j.flow.strictness
-	j.flow.passesLateRows, j.flow.strictness = true, nil
-	defer func() { j.flow.passesLateRows, j.flow.strictness = j.transient, strictness }()
+	j.flow.repeats = true
+	defer func() { j.flow.repeats = false }()
 	readers := j.flow.sources.Readers
 	for _, p := range readers {
 		p.Until = new(target.Sources[p.Input].Partitions[p.Partition].Offset)

@@ -50,7 +50,7 @@ func (w *warnings) record(next, last *checkpoint.Checkpoint) {
 // checkFirstTimes returns an error if the first records of a query show that it misreads their event times. Its topics
 // were empty when it was created, or it would have been refused. A later record is only the cause of a warning.
 func (w *warnings) checkFirstTimes(last *checkpoint.Checkpoint) error {
-	if last.Rows.In > 0 || w.once || w.flow.strictness == nil {
+	if last.Rows.In > 0 || w.once || !w.flow.isStrict() {
 		return nil
 	}
 	for i, times := range w.flow.sources.Times {
@@ -71,7 +71,7 @@ func (w *warnings) checkFirstKeys(last, next *checkpoint.Checkpoint) error {
 			return p.Offset > p.From
 		})
 	}
-	if w.flow.strictness == nil || w.once || w.flow.plan.IsOnce() {
+	if !w.flow.isStrict() || w.once || w.flow.plan.IsOnce() {
 		return nil
 	}
 	for i := range last.Sources {

@@ -37,9 +37,8 @@ func (j *Job) connectData(c *Config) {
 	account := statebudget.NewAccount(c.Plan.Name, c.Budget, c.Yields, meter)
 	j.flow = flow{
 		plan: c.Plan, options: &j.options, topics: c.Topics, values: c.Values, clock: c.Clock, account: account,
-		awaitsStore: !c.Transient, passesLateRows: c.Transient,
+		transient: c.Transient, strictness: c.Strictness,
 	}
-	j.flow.strictness = c.Strictness
 	j.outage = outage{flow: &j.flow}
 	j.store = epochstore.New(epochstore.Config{
 		ID: c.ID, Query: c.Plan.Name, Shard: c.Shard, Topics: c.Topics, Docs: c.Docs, Clock: c.Clock,

@@ -173,7 +173,7 @@ func (w *worker) process(ctx context.Context) error {
 
 // noteUnreadable returns the error of a read, unless the job can wait for the records, see outage.
 func (w *worker) noteUnreadable(r *lane, err error) error {
-	if !tiered.IsUnreadable(err) || !w.flow.awaitsStore {
+	if !tiered.IsUnreadable(err) || w.flow.transient {
 		return err
 	}
 	r.Unreadable = err
