@@ -21,11 +21,18 @@ type fix struct {
 	conflict string
 }
 
-// revisions lists the fixes by the revision that has brought them. The first entry is revision 1. Package change brings
-// the affected queries up to date.
+// The revisions after 0.
+const (
+	sameRules = iota + 1 // all queries run with the same rules
+	// SafeDefaults keeps the microseconds of a schema in keys, and needs consent to leave out late rows.
+	SafeDefaults
+)
+
+// revisions lists the fixes by the revision that has brought them. Package change brings the affected queries up to
+// date.
 var revisions = [...][]fix{
-	{{affects: func(*Query) bool { return true }}}, // all queries run with the same rules
-	{
+	sameRules: {{affects: func(*Query) bool { return true }}},
+	SafeDefaults: {
 		{affects: masksUnnestedArrays},
 		{affects: inheritsZone, conflict: `its windows were days in UTC, which it keeps if it names that time zone`},
 		{affects: declaresKeyWithMicroseconds, conflict: CutTimes}, // see also Names.HasKeysWithMicroseconds
@@ -36,12 +43,12 @@ var revisions = [...][]fix{
 }
 
 // Revision numbers the rules by which queries compute their state. Each version of a query stores it.
-const Revision = len(revisions)
+const Revision = len(revisions) - 1
 
 // fixesOf iterates over the fixes after a revision that affect q. A nil q stands for any query.
 func fixesOf(q *Query, since int) iter.Seq[fix] {
 	return func(yield func(fix) bool) {
-		for _, fixes := range revisions[min(since, Revision):] {
+		for _, fixes := range revisions[min(since, Revision)+1:] {
 			for _, f := range fixes {
 				if (q == nil || f.affects(q)) && !yield(f) {
 					return

@@ -51,7 +51,7 @@ func (q *Query) HasRoundedCells(s *plan.Source) bool {
 // HasRoundedKey reports whether the stored keys of a table may have rounded numbers or times, so that a later record
 // would miss its row.
 func (q *Query) HasRoundedKey(table *plan.Source) bool {
-	if q.PlanRevision < microsecondsRevision && table.HasMicrosecondsInKey() {
+	if q.PlanRevision < plan.SafeDefaults && table.HasMicrosecondsInKey() {
 		return true
 	}
 	if !q.HasRoundedCells(table) {

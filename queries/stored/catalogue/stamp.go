@@ -25,7 +25,7 @@ type Stamp struct {
 	PlainProtobuf bool                          `json:"plain_protobuf,omitempty"`
 	// LooseKeysBefore is the time at which a version of release 0.6 or earlier has been continued with its tables.
 	LooseKeysBefore int64 `json:"loose_keys_before,omitempty"`
-	// DropsLateRows is plan.Semantics.DropsLateRows. It is implied before lateRowsRevision.
+	// DropsLateRows is plan.Semantics.DropsLateRows. It is implied before plan.SafeDefaults.
 	DropsLateRows bool `json:"drops_late_rows,omitempty"`
 	Markers
 }
@@ -48,9 +48,6 @@ const (
 	plannerWithUserTypes = 4
 	lastPlanner          = 5
 )
-
-// lateRowsRevision is the first plan.Revision in which a late row needs consent.
-const lateRowsRevision = 2
 
 // StampOf returns the stamp of a version that starts with empty state and the plan p.
 func StampOf(ctx context.Context, p *plan.Plan) (Stamp, error) {
@@ -94,7 +91,7 @@ func (v *Version) decodeStamp() (d decodedStamp) {
 	d.revision, d.semantics = v.PlanRevision, plan.Semantics{
 		Choices: v.Choices, KeySchemas: append([]string{}, v.KeySchemas...), KeySubjects: v.KeySubjects,
 		PlainProtobuf: v.PlainProtobuf, LooseKeysBefore: v.LooseKeysBefore,
-		DropsLateRows: v.DropsLateRows || v.PlanRevision < lateRowsRevision,
+		DropsLateRows: v.DropsLateRows || v.PlanRevision < plan.SafeDefaults,
 	}
 	if d.revision > 0 {
 		return d
@@ -128,13 +125,10 @@ func (q *Query) NeedsUpgrade() bool {
 	return plan.IsAffected(q.Parsed, q.decodeStamp().revision) || q.hasCutTimes()
 }
 
-// microsecondsRevision is the first plan.Revision in which keys have the microseconds of a schema.
-const microsecondsRevision = 2
-
 // hasCutTimes reports whether the keys in the state of q lack microseconds that its records may have.
 func (q *Query) hasCutTimes() bool {
 	c := q.catalogue
-	if q.PlanRevision >= microsecondsRevision || c == nil || q.Parsed == nil {
+	if q.PlanRevision >= plan.SafeDefaults || c == nil || q.Parsed == nil {
 		return false
 	}
 	if has := q.cutTimes.Load(); has != nil {
