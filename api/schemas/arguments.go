@@ -202,8 +202,7 @@ func (a *arguments) parse(written []byte, into any) {
 		return
 	}
 	err = json.Unmarshal(body, into)
-	var wrong *json.UnmarshalTypeError
-	switch is := errors.As(err, &wrong); {
+	switch wrong, is := errors.AsType[*json.UnmarshalTypeError](err); {
 	case is && wrong.Field == "":
 		a.err = fault.New(fault.Invalid, "invalid_json", "The body has to be a JSON object, not %s", wrong.Value)
 	case is:

@@ -96,8 +96,7 @@ func (n *Network) call(ctx context.Context, to callsTo, method string, args, rep
 	case <-ctx.Done():
 		return fmt.Errorf("call %s of node %q: %w", method, node, context.Cause(ctx))
 	}
-	var answered rpc.ServerError
-	if err != nil && !errors.As(err, &answered) {
+	if _, answered := errors.AsType[rpc.ServerError](err); err != nil && !answered {
 		n.forget(to, c)
 	}
 	if err != nil {

@@ -58,7 +58,7 @@ func (f *rowFormat) inferType(row *codecs.Type) string {
 // counterparts returns the types of s that have the full names, or else the same short names.
 func (s *schema) counterparts(names []string) (found []*schema) {
 	for _, name := range names {
-		_, short, _ := cutLast("."+name, '.')
+		_, short, _ := strings.CutLast("."+name, ".")
 		if exact := s.messagesNamed(name); exact != nil || short == "" {
 			found = append(found, exact...)
 		} else if c, err := s.selectType(short); err == nil {
@@ -105,7 +105,7 @@ func (f *rowFormat) derivedName() (namespace, name string) {
 	if f.spec.Message == "" {
 		return "", codecs.FieldName(f.spec.Topic)
 	}
-	namespace, name, _ = cutLast("."+f.spec.Message, '.')
+	namespace, name, _ = strings.CutLast("."+f.spec.Message, ".")
 	return strings.TrimLeft(namespace, "."), name
 }
 

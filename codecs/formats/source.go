@@ -229,7 +229,7 @@ func subjectOf(spec codecs.FormatSpec) (subject string, number int, err error) {
 
 // ParseSubject parses SUBJECT or SUBJECT:VERSION. The number is registry.Latest if the text has none.
 func ParseSubject(text string) (subject string, number int, err error) {
-	subject, version, found := cutLast(text, ':')
+	subject, version, found := strings.CutLast(text, ":")
 	if !found || version == "latest" {
 		return subject, registry.Latest, nil
 	}
@@ -238,13 +238,6 @@ func ParseSubject(text string) (subject string, number int, err error) {
 		return "", 0, invalid(`the version in %q has to be a positive number or "latest"`, text)
 	}
 	return subject, number, nil
-}
-
-func cutLast(s string, sep byte) (before, after string, found bool) {
-	if i := strings.LastIndexByte(s, sep); i >= 0 {
-		return s[:i], s[i+1:], true
-	}
-	return s, "", false
 }
 
 // pinned selects the schema of a pin.

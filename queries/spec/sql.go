@@ -2,6 +2,7 @@ package spec
 
 import (
 	"regexp"
+	"slices"
 
 	"leat/codecs"
 	"leat/internal/howto"
@@ -38,10 +39,5 @@ func (r *Reporter) RefuseWrappedSQL(root *Node) (refused bool) {
 	if root.Member("source") != nil || root.Member("join") != nil || root.Member("left") != nil {
 		return false
 	}
-	for _, m := range root.Children {
-		if r.refuseSQL(m) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(root.Children, r.refuseSQL)
 }

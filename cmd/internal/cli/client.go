@@ -84,9 +84,8 @@ func TLSConfig(file string) (*tls.Config, error) {
 
 // suggestion returns e.Suggestion, reworded to name the command-line flag that can resolve the error.
 func suggestion(e *client.Error) string {
-	var unknown x509.UnknownAuthorityError
-	switch {
-	case errors.As(e.Err, &unknown):
+	switch _, isUnknown := errors.AsType[x509.UnknownAuthorityError](e.Err); {
+	case isUnknown:
 		return "name the file with the certificate of its CA with --ca"
 	case strings.HasPrefix(e.Suggestion, "is it running?"):
 		return e.Suggestion + ", or name another with --server"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -116,12 +117,7 @@ func (c *class) wantedAbove() *class {
 
 // areSolvable reports whether a table can be followed once the SQL of its problems has been run.
 func areSolvable(list []source.Problem) bool {
-	for _, p := range list {
-		if !p.Warning && p.SQL == "" {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(list, func(p source.Problem) bool { return !p.Warning && p.SQL == "" })
 }
 
 func foundOf(r Relation) cdc.Found {

@@ -166,12 +166,7 @@ func (s *Sources) Positions() [][]checkpoint.Position {
 
 // Finished reports whether a bounded run has read everything.
 func (s *Sources) Finished() bool {
-	for _, r := range s.Readers {
-		if !r.Finished() {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s.Readers, func(r *Reader) bool { return !r.Finished() })
 }
 
 // Bounded reports whether every partition reader has an offset at which it stops.
