@@ -126,7 +126,6 @@ func (s *Service) Report(status *members.Status) {
 type Status struct {
 	Place  string // "" if the node has no store
 	Prefix string // "" until the cluster has chosen one
-	Used   bool   // an upload has begun under the prefix
 	Keep   time.Duration
 	// Failure is why the store counts as down on this node, and Blocked why due records do not move.
 	Failure, Blocked error
@@ -142,7 +141,7 @@ type Status struct {
 func (s *Service) Status() Status {
 	prefix := s.marker.prefix()
 	status := Status{
-		Prefix: prefix.Name, Used: prefix.Used, Keep: s.config.Keep, Counts: s.place.Counts(),
+		Prefix: prefix.Name, Keep: s.config.Keep, Counts: s.place.Counts(),
 		Failure: s.place.Failure(), Blocked: s.mover.failure.Get(), Pressure: s.pressure.anywhere(),
 		DueBytes: s.mover.finder.dueBytes.Load(), LostReads: s.Archive.LostReads(),
 		Sweep: lastSweep(s.config.Shards), SweepFailure: s.sweeper.failure.Get(),

@@ -43,14 +43,8 @@ const (
 // Overhead is the approximate memory of a text besides its bytes.
 const Overhead = 24
 
-// Add adds a row and returns its number, which may be that of a removed one. The text is copied.
-func (r *Rows) Add(text []byte) (number uint32) {
-	number, to := r.Make(len(text))
-	copy(to, text)
-	return number
-}
-
-// Make is like Add, but returns the memory of a text, which the caller has to fill before it calls another method.
+// Make adds a row, whose number may be that of a removed one. The caller has to fill its text before it calls another
+// method.
 func (r *Rows) Make(size int) (number uint32, text []byte) {
 	if last := len(r.unused) - 1; last >= 0 {
 		number, r.unused = r.unused[last], r.unused[:last]
@@ -89,10 +83,7 @@ func (r *Rows) Prefetch(numbers []uint32, whole bool) {
 	r.seen = seen | byte(longest)
 }
 
-// Replace replaces the text of a row.
-func (r *Rows) Replace(number uint32, text []byte) { copy(r.Remake(number, len(text)), text) }
-
-// Remake is to Replace what Make is to Add.
+// Remake is like Make, but replaces the text of a row.
 func (r *Rows) Remake(number uint32, size int) (text []byte) {
 	at := r.places[number]
 	r.places[number] = place{None, 0} // release must not keep the old text

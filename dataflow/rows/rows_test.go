@@ -30,7 +30,7 @@ func TestRows(t *testing.T) {
 			old, there := kept[number]
 			switch {
 			case !there:
-				number = rows.Add(next)
+				number = add(&rows, next)
 				if _, used := kept[number]; used {
 					t.Fatalf("seed %d: row %d is given twice", seed, number)
 				}
@@ -42,7 +42,7 @@ func TestRows(t *testing.T) {
 				next = nil
 			default:
 				index.Remove(hashOf([]byte(old)), number)
-				rows.Replace(number, next)
+				copy(rows.Remake(number, len(next)), next)
 				index.Add(hashOf(next), number)
 			}
 			size += len(next) - len(old)
@@ -91,7 +91,7 @@ func TestRemoveAll(t *testing.T) {
 	var rows Rows
 	var first, second []uint32
 	for number := range uint32(count) {
-		rows.Add(text(number))
+		add(&rows, text(number))
 		if stays(number) {
 			second = append(second, number)
 		} else {
@@ -112,4 +112,10 @@ func TestRemoveAll(t *testing.T) {
 	if memory > 3*maxBlockBytes || rows.Len() > 0 {
 		t.Errorf("%d bytes for %d rows, and %d numbers are left at the end", memory, len(second), rows.Len())
 	}
+}
+
+func add(r *Rows, text []byte) uint32 {
+	number, to := r.Make(len(text))
+	copy(to, text)
+	return number
 }

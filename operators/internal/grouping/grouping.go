@@ -24,8 +24,7 @@ const (
 // grouped row from the partial results of a group. That row has a column for each key, one for each aggregate and, if
 // there are windows, window_start and window_end.
 //
-// To emit rows, the operator calls BeginChunk, FillRow for each group and EndChunk, or FillChunk
-// instead of the three. Then it emits Out and calls Note.
+// To emit rows, the operator calls FillChunk. Then it emits Out and calls Note.
 type Grouper struct {
 	Encoder
 	Changes bool   // the current rows of open windows are emitted too
@@ -177,16 +176,6 @@ func (g *Grouper) BeginChunk(limit int) {
 // EndChunk sets how many rows the chunk has.
 func (g *Grouper) EndChunk(rows int) { g.Out.Columns.Rows, g.Out.Rows = rows, rows }
 
-// FillRow writes the grouped row of a key in the window from start to end and returns
-// the size of its texts. The order of the partials is that in which they are merged.
-func (g *Grouper) FillRow(row int, key []byte, parts []aggregates.Partial, start, end dataflow.Time) int {
-	r := g.rowOf(key, parts, start)
-	if g.Shown != nil {
-		g.rows = append(g.rows, r)
-	}
-	return g.FillGroup(row, key, parts, g.fillWindow(&g.Out, row, r, end))
-}
-
 func (g *Grouper) rowOf(key []byte, parts []aggregates.Partial, start dataflow.Time) Row {
 	return Row{key, start, g.MarkedSince > 0 && g.List.Predate(parts, g.MarkedSince)}
 }
@@ -200,14 +189,6 @@ func (g *Grouper) fillWindow(to *dataflow.Batch, row int, r Row, end dataflow.Ti
 		return dataflow.Replace
 	}
 	return dataflow.Upsert
-}
-
-// FillGroup is FillRow without a window. op is OnlyTry, Upsert, or Replace if the results may already have a row of
-// the group. That row is withdrawn if the new one is not kept.
-func (g *Grouper) FillGroup(row int, key []byte, parts []aggregates.Partial, op dataflow.UpsertOp) int {
-	v := g.fillGroup(g.List, &g.Out, row, key, parts, op)
-	g.record(row, &v)
-	return v.size
 }
 
 // verdict says what becomes of a grouped row.

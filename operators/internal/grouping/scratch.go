@@ -42,7 +42,8 @@ func (g *Grouper) Scratch(task int) *Scratch {
 	return g.scratch[task]
 }
 
-// FillRow is Grouper.FillRow for the row that FillChunk has asked for.
+// FillRow writes the row that FillChunk has asked for: the grouped row of a key in the window from start to end. The
+// order of the partials is that in which they are merged.
 func (s *Scratch) FillRow(key []byte, parts []aggregates.Partial, start, end dataflow.Time) {
 	r := s.of.rowOf(key, parts, start)
 	if s.of.Shown != nil {
@@ -51,7 +52,8 @@ func (s *Scratch) FillRow(key []byte, parts []aggregates.Partial, start, end dat
 	s.FillGroup(key, parts, s.of.fillWindow(&s.out, s.at, r, end))
 }
 
-// FillGroup is Grouper.FillGroup for the row that FillChunk has asked for.
+// FillGroup is FillRow without a window. op is OnlyTry, Upsert, or Replace if the results may already have a row of
+// the group. That row is withdrawn if the new one is not kept.
 func (s *Scratch) FillGroup(key []byte, parts []aggregates.Partial, op dataflow.UpsertOp) {
 	v := s.of.fillGroup(s.List, &s.out, s.at, key, parts, op)
 	v.size += len(key)

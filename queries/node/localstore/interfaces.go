@@ -79,19 +79,13 @@ type Batch interface {
 type Cursor interface {
 	// SeekGE moves to the first key that is not less than the given one.
 	SeekGE(key []byte) bool
-	// SeekPrefixGE is like SeekGE, but until the next seek the cursor only sees keys with the same prefix, and cannot
-	// move backwards. It uses the Bloom filters.
+	// SeekPrefixGE is like SeekGE, but until the next seek the cursor only sees keys with the same prefix. It uses
+	// the Bloom filters.
 	SeekPrefixGE(key []byte) bool
-	// SeekLT moves to the last key that is less than the given one.
-	SeekLT(key []byte) bool
 	// First moves to the first key.
 	First() bool
-	// Last moves to the last key.
-	Last() bool
 	// Next moves to the next key.
 	Next() bool
-	// Prev moves to the previous key.
-	Prev() bool
 	// Key returns the current key.
 	Key() []byte
 	// Value returns the current value.

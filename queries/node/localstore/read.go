@@ -83,17 +83,9 @@ func (c *pebbleCursor) SeekPrefixGE(key []byte) bool {
 	return c.seek(1, func(i *pebble.Iterator) bool { return i.SeekPrefixGE(key) })
 }
 
-func (c *pebbleCursor) SeekLT(key []byte) bool {
-	return c.seek(seekProbes, func(i *pebble.Iterator) bool { return i.SeekLT(key) })
-}
-
 func (c *pebbleCursor) First() bool { return c.seek(seekProbes, (*pebble.Iterator).First) }
 
-func (c *pebbleCursor) Last() bool { return c.seek(seekProbes, (*pebble.Iterator).Last) }
-
 func (c *pebbleCursor) Next() bool { return c.move((*pebble.Iterator).Next) }
-
-func (c *pebbleCursor) Prev() bool { return c.move((*pebble.Iterator).Prev) }
 
 func (c *pebbleCursor) Key() []byte { return c.iter.Key() }
 

@@ -43,7 +43,6 @@ type Result struct {
 	// format, if any.
 	RowFormats []codecs.RowFormat
 	Warnings   spec.Warnings // warnings for the user who creates the query
-	Notices    spec.Warnings // warnings that are shown on creation, and also for previews and one-time runs
 }
 
 // binder checks the sinks of a query against the query's operator tree.

@@ -14,7 +14,6 @@ import (
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqltext"
-	"leat/queries/sql/sqltype"
 )
 
 // This file writes the statements that make tables and views again. Equal definitions give equal texts.
@@ -77,16 +76,6 @@ func (d *Definition) SetOptions(options string, reset ...string) string {
 		return "ALTER TABLE " + QuoteTable(d.Name) + " SET (" + options + ")"
 	}
 	return "CREATE TABLE " + QuoteTable(d.Name) + " () WITH (" + options + ")"
-}
-
-// SetType is like SetOptions for the type of a column.
-func (d *Definition) SetType(column string, t sqltype.Type) string {
-	if d.Kind == Declared {
-		return "ALTER TABLE " + QuoteTable(d.Name) + " ALTER " + scalar.QuoteName(column) + " TYPE " + t.String()
-	}
-	own := d.clone()
-	own.Columns[d.index(column)].Type = t
-	return own.CreateTableLine()
 }
 
 // spelling returns the name of a column for CREATE TABLE, which keeps mixed case without quotes as that of its member.

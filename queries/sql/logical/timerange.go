@@ -29,11 +29,6 @@ func (r TimeRange) Meets(other TimeRange) bool {
 	return max(r.Low, other.Low) <= min(r.High, other.High)
 }
 
-// Within returns the times that are in both ranges.
-func (r TimeRange) Within(other TimeRange) TimeRange {
-	return TimeRange{max(r.Low, other.Low), min(r.High, other.High)}
-}
-
 // Hull returns the smallest range that contains both.
 func (r TimeRange) Hull(other TimeRange) TimeRange {
 	return TimeRange{min(r.Low, other.Low), max(r.High, other.High)}
