@@ -39,13 +39,8 @@ func (rb *rebuilder) adoptTables(
 	if !p.ContinuesWidened(old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
 		return errStateMismatch
 	}
-	return rb.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
-		now, err := rb.catalogue.Find(q.Name)
-		if err != nil || now.Revision != q.Revision {
-			// q was modified concurrently. Store nothing: the rebuilder will notice the modification and examine q again.
-			return true, nil
-		}
-		e := now.Entry
+	return rb.catalogue.ChangeUnmodified(ctx, q, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		e := q.Entry
 		e.Resumes++
 		if v.Role == catalogue.Building {
 			e.Rebuild = &next

@@ -17,15 +17,11 @@ import (
 // refuse deletes the new version of q, and stores why. That also ends a halt of the old version and of its readers.
 // It does nothing if q has been changed meanwhile, perhaps by a request with consent.
 func (rb *rebuilder) refuse(ctx context.Context, q *catalogue.Query, r catalogue.Refusal) error {
-	return rb.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
-		now, err := rb.catalogue.Find(q.Name)
-		if err != nil || now.Revision != q.Revision {
-			return true, nil // the rebuilder notices the change, and examines the query again
-		}
-		e, touched := now.Entry, authz.TouchedByVersion(now.Rebuild)
-		r.Spec, r.Topics, r.Subjects, t.Frees = now.Rebuild.Spec, touched.Topics, touched.Subjects, true
+	return rb.catalogue.ChangeUnmodified(ctx, q, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		e, touched := q.Entry, authz.TouchedByVersion(q.Rebuild)
+		r.Spec, r.Topics, r.Subjects, t.Frees = q.Rebuild.Spec, touched.Topics, touched.Subjects, true
 		e.Rebuild, e.Refusal = nil, &r
-		rb.catalogue.PutCleanup(t, now.Rebuild)
+		rb.catalogue.PutCleanup(t, q.Rebuild)
 		return false, catalogue.Put(t, e)
 	})
 }

@@ -38,10 +38,7 @@ func (s *Service) widen(ctx context.Context, q *catalogue.Query) (pending bool, 
 		return m != nil, nil
 	}
 	ctx, obstacle := authz.Unrestricted(ctx), ""
-	err = s.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
-		if now, err := s.catalogue.Find(q.Name); err != nil || now.Revision != q.Revision {
-			return true, nil // the rebuilder notices the change, and examines the query again
-		}
+	err = s.catalogue.ChangeUnmodified(ctx, q, func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
 		next := successor(v, ids.Next())
 		obstacle, err = s.planWidening(ctx, q, next, m.Misfit)
 		// Some functions of integers, such as round(x, 2) and %, exist for numeric but not for double precision.

@@ -202,6 +202,17 @@ func (c *Catalogue) Change(ctx context.Context, prepare func(*bus.Txn, *IDs) (do
 	}
 }
 
+// ChangeUnmodified is like Change, but stores nothing if the entry of q has been modified or deleted since it was read.
+// It is for loops that notice such a modification, and examine the query again.
+func (c *Catalogue) ChangeUnmodified(ctx context.Context, q *Query, prepare func(*bus.Txn, *IDs) (bool, error)) error {
+	return c.Change(ctx, func(t *bus.Txn, ids *IDs) (done bool, err error) {
+		if now, err := c.Find(q.Name); err != nil || now.Revision != q.Revision {
+			return true, nil
+		}
+		return prepare(t, ids)
+	})
+}
+
 // ChangeSlowly is like Change for a prepare that may take long. Other changes do not wait for it, and it fails if they
 // keep interfering.
 func (c *Catalogue) ChangeSlowly(ctx context.Context, prepare func(*bus.Txn, *IDs) (done bool, err error)) error {
