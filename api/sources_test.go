@@ -11,6 +11,7 @@ import (
 	"leat/api/transport"
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/cdc/cdctest"
+	"leat/internal/taskgroup"
 	"leat/queries/node/localstore"
 	"leat/queries/node/supervisor"
 	"leat/queries/querytest"
@@ -26,7 +27,7 @@ func noSources() *source.Manager {
 
 // runSources returns a running manager whose sources have a kind. A query reads the topic shop.customers.
 func runSources(t *testing.T, kind cdc.Database) *source.Manager {
-	b, group := fakebus.New(), supervisor.NewGroup(t.Context())
+	b, group := fakebus.New(), taskgroup.New(t.Context())
 	m := source.NewManager(source.Config{
 		Node: supervisor.Node{Clock: querytest.BubbleClock{}}, Topics: b, Docs: b,
 		Kinds:  []source.Kind{cdc.NewKind(kind)},

@@ -11,6 +11,7 @@ import (
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/memory"
+	"leat/internal/taskgroup"
 	"leat/internal/tick"
 	"leat/log"
 )
@@ -78,7 +79,8 @@ type Leader func(ctx context.Context, r *Request) (Result, error)
 type Reader struct {
 	replica *Replica
 	leader  Leader
-	scope   *Scope
+	// scope owns the goroutines that wait for changes on other nodes. Callers share these, so none of them can.
+	scope *taskgroup.Group
 
 	lacking  atomic.Bool    // the replica of this node has no contents
 	promised *atomic.Uint64 // raft index that clients of this node may have seen
@@ -95,7 +97,7 @@ type Reader struct {
 // NewReader returns the Reader of a shard. earlier is the Reader that it replaces when the node gets a replica or gives
 // one up, otherwise nil. The two share their promises, so a caller that has confirmed a read with the old one can read
 // with the new one.
-func NewReader(scope *Scope, replica *Replica, leader Leader, earlier *Reader) *Reader {
+func NewReader(scope *taskgroup.Group, replica *Replica, leader Leader, earlier *Reader) *Reader {
 	r := &Reader{
 		replica: replica, leader: leader, scope: scope, promised: new(atomic.Uint64), seen: new(atomic.Uint64),
 		watches: make(map[any]chan struct{}),
@@ -259,7 +261,7 @@ func (r *Reader) Watch(key any, poll func(context.Context) error) <-chan struct{
 		return done
 	}
 	done := make(chan struct{})
-	started := r.scope.Start(func(ctx context.Context) {
+	started := r.scope.Go(func(ctx context.Context) {
 		call, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		if poll(call) != nil {

@@ -18,6 +18,7 @@ import (
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/memory"
+	"leat/internal/taskgroup"
 	"leat/log/crashfs"
 )
 
@@ -73,7 +74,7 @@ func throughGob[T any](t *testing.T, sent T) (received T) {
 
 // absent returns the Reader of a node without a replica.
 func absent(t *testing.T, leader Leader) *Reader {
-	r := NewReader(NewScope(), &Replica{Store: fsm.EmptyStore(), Shard: 2}, leader, nil)
+	r := NewReader(taskgroup.New(context.Background()), &Replica{Store: fsm.EmptyStore(), Shard: 2}, leader, nil)
 	r.SetLacking(true)
 	t.Cleanup(r.scope.Close)
 	return r

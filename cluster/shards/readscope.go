@@ -66,7 +66,7 @@ func (n scopeNode) Confirm(ctx context.Context, shard uint64) error {
 // Start runs the read barrier of a shard in the background, and passes the result to the callback. Every failure of the
 // barrier is reported as the retryable error NoQuorum, so that a request that reads the shard retries the barrier.
 func (n scopeNode) Start(ctx context.Context, shard uint64, callback func(error)) {
-	started := n.shards.scope.Start(func(life context.Context) {
+	started := n.shards.scope.Go(func(life context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, ConfirmTimeout)
 		defer cancel()
 		defer context.AfterFunc(life, cancel)()

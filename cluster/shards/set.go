@@ -17,9 +17,9 @@ import (
 	"leat/cluster/logtime"
 	"leat/cluster/members"
 	"leat/cluster/membership"
-	"leat/cluster/reads"
 	"leat/cluster/state"
 	"leat/cluster/tier/archive"
+	"leat/internal/taskgroup"
 	"leat/log/bus"
 )
 
@@ -34,8 +34,8 @@ type Set struct {
 	// Archive reads the object store. It has to be set before a shard is created.
 	Archive *archive.Archive
 
-	peers *members.Peers // used to read shards that have no local replica
-	scope *reads.Scope   // owns the goroutines of background reads; closed when the node stops
+	peers *members.Peers   // used to read shards that have no local replica
+	scope *taskgroup.Group // owns the goroutines of background reads; closed when the node stops
 	// remoteLogMs is the highest log time that another node has returned in reply to a read from this node.
 	remoteLogMs  HighWater
 	leaderChange atomic.Pointer[chan struct{}] // closed at the next change of a leader
@@ -47,7 +47,7 @@ type Set struct {
 
 // NewSet returns an empty set of shards.
 func NewSet(peers *members.Peers) *Set {
-	set := &Set{peers: peers, scope: reads.NewScope()}
+	set := &Set{peers: peers, scope: taskgroup.New(context.Background())}
 	set.list.Store(new([]*Shard))
 	set.leaderChange.Store(new(make(chan struct{})))
 	set.Health = newHealth(set)
@@ -58,7 +58,7 @@ func NewSet(peers *members.Peers) *Set {
 func (set *Set) Close() { set.scope.Close() }
 
 // Start runs task in a goroutine that Close waits for. It does nothing after Close.
-func (set *Set) Start(task func(life context.Context)) { set.scope.Start(task) }
+func (set *Set) Start(task func(life context.Context)) { set.scope.Go(task) }
 
 // Context returns a context that ends when the node stops. It is for reads whose caller has no context.
 func (set *Set) Context() context.Context { return set.scope.Context() }

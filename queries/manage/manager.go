@@ -10,6 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/memory"
+	"leat/internal/taskgroup"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/statecopy"
@@ -179,7 +180,7 @@ func newManager(c ManagerConfig, dryRun bool) *Manager {
 //
 // Two nodes may briefly run the same query. The node that claimed it last continues, and the other one is fenced.
 func (m *Manager) Run(ctx context.Context) error {
-	c, background := &m.config, supervisor.NewGroup(ctx)
+	c, background := &m.config, taskgroup.New(ctx)
 	defer background.Close()
 	if c.Storage != nil {
 		background.Go(retention.New(retention.Config{

@@ -11,6 +11,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/internal/memory"
+	"leat/internal/taskgroup"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/node/localstore"
@@ -91,7 +92,7 @@ const locateEvery = 250 * time.Millisecond
 // once.
 func (m *Manager) Run(ctx context.Context) error {
 	defer m.closeDrivers()
-	background := supervisor.NewGroup(ctx)
+	background := taskgroup.New(ctx)
 	defer background.Close()
 	background.Go(m.runStrays)
 	defer m.tasks.Apply(ctx, nil)

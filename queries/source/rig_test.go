@@ -14,6 +14,7 @@ import (
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/cdc/cdctest"
 	"leat/internal/fault"
+	"leat/internal/taskgroup"
 	"leat/log/bus"
 	"leat/queries/node/localstore"
 	"leat/queries/node/supervisor"
@@ -83,7 +84,7 @@ func (r *rig) start(options ...func(*source.Config)) *node {
 	for _, option := range options {
 		option(&c)
 	}
-	group := supervisor.NewGroup(context.Background())
+	group := taskgroup.New(context.Background())
 	n := &node{Manager: source.NewManager(c), r: r, stores: c.Stores, stop: group.Close}
 	group.Go(func(ctx context.Context) { _ = n.Run(ctx) })
 	r.Cleanup(n.stop)

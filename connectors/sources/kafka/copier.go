@@ -10,9 +10,9 @@ import (
 
 	"leat/codecs/recordbatch"
 	"leat/connectors/kafkaconn"
+	"leat/internal/taskgroup"
 	"leat/internal/tick"
 	"leat/log/bus"
-	"leat/queries/node/supervisor"
 	"leat/queries/source"
 	"leat/queries/source/confirmation"
 )
@@ -38,7 +38,7 @@ type copier struct {
 	kafka       *client
 	writer      *writer
 	reader      recordbatch.Fetched
-	background  *supervisor.Group
+	background  *taskgroup.Group
 	completions chan completion
 	refresh     chan struct{} // asks for new metadata
 
@@ -76,7 +76,7 @@ func (c *copier) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer c.kafka.kafka.Close()
-	c.background = supervisor.NewGroup(ctx)
+	c.background = taskgroup.New(ctx)
 	defer c.background.Close()
 	c.completions, c.refresh = make(chan completion), make(chan struct{}, 1)
 	c.requests, c.reader.BatchBytes = map[int32]context.CancelFunc{}, kafkaconn.MaxBatchBytes

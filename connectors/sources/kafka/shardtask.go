@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"leat/internal/taskgroup"
 	"leat/queries/node/supervisor"
 	"leat/queries/source"
 	"leat/queries/source/confirmation"
@@ -57,7 +58,7 @@ func (d *driver) newShardTask(e *source.Entry, shard uint64) *shardTask {
 
 // run returns when ctx has ended.
 func (t *shardTask) run(ctx context.Context) {
-	background := supervisor.NewGroup(ctx)
+	background := taskgroup.New(ctx)
 	defer background.Close()
 	publish := sync.OnceFunc(func() { background.Go(t.confirmations.Run) })
 	_ = t.host.Node.Retry(ctx, supervisor.Attempts{ // it fails only when ctx ends

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/internal/taskgroup"
 	"leat/log/bus"
-	"leat/queries/node/supervisor"
 	"leat/queries/source"
 )
 
@@ -59,7 +59,7 @@ func (d *driver) Run(ctx context.Context, r source.Run) error {
 	}
 	u := &upkeep{driver: d, Run: r, kafka: kafka, mirrors: followedMirrors(r.Entry), warnings: map[string]string{}}
 	u.watch(ctx)
-	chores := supervisor.NewGroup(ctx)
+	chores := taskgroup.New(ctx)
 	defer chores.Close()
 	slowly := max(followEvery, time.Duration(len(u.mirrors))*followPerTopic)
 	chores.Go(u.repeated("partitions", watchEvery, u.followPartitions))

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"leat/internal/taskgroup"
 	"leat/log/bus"
-	"leat/queries/node/supervisor"
 	"leat/queries/output"
 	"leat/queries/stored/checkpoint"
 )
@@ -31,13 +31,13 @@ const (
 // keeper decides which copies a node keeps, and runs a follower for each. It is not safe for concurrent use.
 type keeper struct {
 	*Copies
-	followers map[string]*supervisor.Group // by ID
+	followers map[string]*taskgroup.Group // by ID
 }
 
 // Run keeps copies of the large states that this node has replicas of, and deletes other copies, until ctx ends. Then
 // it closes all copies, so the jobs must have ended by then. It may be called once.
 func (cs *Copies) Run(ctx context.Context) error {
-	k := keeper{Copies: cs, followers: map[string]*supervisor.Group{}}
+	k := keeper{Copies: cs, followers: map[string]*taskgroup.Group{}}
 	cs.config.Sleep(ctx, reviewEvery)
 	cs.config.Repeat(ctx, reviewEvery, slog.LevelDebug, "queries: the local copies of state could not be reviewed",
 		func() error { return k.review(ctx) })
@@ -163,7 +163,7 @@ func (k *keeper) follow(ctx context.Context, id string, shard uint64) {
 	k.mu.Unlock()
 	c.shard.Store(shard)
 	if k.followers[id] == nil {
-		k.followers[id] = supervisor.NewGroup(ctx)
+		k.followers[id] = taskgroup.New(ctx)
 		k.followers[id].Go((&follower{stateCopy: c}).run)
 	}
 }

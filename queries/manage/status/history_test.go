@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/internal/taskgroup"
 	"leat/log/bus"
 	"leat/queries/manage/internal/dependencies"
 	"leat/queries/manage/internal/runner"
@@ -27,7 +28,7 @@ func TestHistoryForgetsDeletedQueries(t *testing.T) {
 			Runner: runner.New(runner.Config{Node: node}), Writers: writers.New(b, b, nil, queries, nil),
 			Dependencies: dependencies.New(queries),
 		})
-		background := supervisor.NewGroup(t.Context())
+		background := taskgroup.New(t.Context())
 		defer background.Close()
 		background.Go(h.RunHistory)
 		for _, want := range []int{1, 0} {

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"leat/internal/taskgroup"
 )
 
 // Task is work that should run on the leader of a shard. R is the caller's type for one run of it. The functions are
@@ -112,7 +114,7 @@ func (s *Supervisor[R]) Apply(ctx context.Context, tasks []Task[R]) {
 func (s *Supervisor[R]) start(ctx context.Context, t Task[R]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g := NewGroup(ctx)
+	g := &Group{taskgroup.New(ctx), make(chan struct{})}
 	s.runs[t.ID] = &run[R]{task: t, group: g, value: t.Start(g)}
 }
 

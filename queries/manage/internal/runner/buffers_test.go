@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"leat/internal/memory"
+	"leat/internal/taskgroup"
 	"leat/queries/manage"
 	"leat/queries/manage/internal/runner"
 	"leat/queries/node/admission"
-	"leat/queries/node/supervisor"
 	"leat/queries/querytest"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
@@ -29,7 +29,7 @@ func TestOnlyBacklogsWaitForBuffers(t *testing.T) {
 			Topics: b, Docs: b, Moments: b, Sinks: b.Sinks(), SinkKinds: sink.Kinds{topic.Kind}, Clock: querytest.BubbleClock{},
 			Owner: "one", Memory: node, StateBytes: 1 << 30,
 		})
-		background := supervisor.NewGroup(t.Context())
+		background := taskgroup.New(t.Context())
 		defer background.Close()
 		background.Go(func(ctx context.Context) { _ = m.Run(ctx) })
 		var stuck []*admission.Lease
