@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -49,10 +50,7 @@ type Page struct {
 // Fetch reads records.
 func (c *Client) Fetch(ctx context.Context, f Fetch) (Page, error) {
 	q := recordForm(f.Decode)
-	group := f.Group
-	if group == "" {
-		group = anonymous
-	}
+	group := cmp.Or(f.Group, anonymous)
 	switch {
 	case f.Offset != nil:
 		q.Set("offset", strconv.FormatInt(*f.Offset, 10))

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -78,10 +79,7 @@ func (e *Error) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "the query spec has %s (%s)", plural(len(e.Problems), "problem"), e.Code)
 	for _, p := range e.Problems {
-		where := p.Pointer
-		if where == "" {
-			where = "(the spec)"
-		}
+		where := cmp.Or(p.Pointer, "(the spec)")
 		fmt.Fprintf(&b, "\n  %d:%d %s: %s", p.Line, p.Column, where, p.Message)
 	}
 	return b.String()

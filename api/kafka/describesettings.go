@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -112,10 +113,7 @@ func (s *Server) describeSettings(own bus.TopicSettings, packs bool) (values []d
 
 // defaults returns the values that a topic inherits, given the policy for all topics.
 func (s *setting) defaults(all bus.TopicSettings) (levels []synonym) {
-	name := s.nodeName
-	if name == "" {
-		name = s.name
-	}
+	name := cmp.Or(s.nodeName, s.name)
 	if value, isSet := s.own(all); isSet {
 		levels = append(levels, synonym{Name: name, Value: &value, Source: kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 	}

@@ -1,6 +1,7 @@
 package avrocodec
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -256,10 +257,7 @@ func (c *comparison) explain(w, r *node, path string) {
 		if slices.ContainsFunc(inside.pairs, func(p innerPair) bool { return !c.bad[[2]*node{p.w, p.r}] }) {
 			continue
 		}
-		at := path + inside.path
-		if at == "" {
-			at = "/"
-		}
+		at := cmp.Or(path+inside.path, "/")
 		c.list = append(c.list, codecs.Incompatibility{Kind: MissingBranch, Path: at,
 			Detail: "reader union lacking writer type: " + inside.w.typeName(),
 			Where:  "The union", Fault: "has no branch that can read the type " + inside.w.typeName() +

@@ -2,7 +2,6 @@ package avrocodec
 
 import (
 	"bytes"
-	"encoding/hex"
 	"slices"
 	"strconv"
 
@@ -39,14 +38,3 @@ func appendDecimal(dst, unscaled []byte, scale int) []byte {
 
 // zeros has as many zeros as may have to be inserted into a decimal.
 var zeros = bytes.Repeat([]byte{'0'}, maxPrecision+1)
-
-// appendUUID appends the text of RFC 9562: 8-4-4-4-12 hexadecimal digits.
-func appendUUID(dst, b []byte) []byte {
-	for _, part := range [...][2]int{{0, 4}, {4, 6}, {6, 8}, {8, 10}, {10, 16}} {
-		if part[0] > 0 {
-			dst = append(dst, '-')
-		}
-		dst = hex.AppendEncode(dst, b[part[0]:part[1]])
-	}
-	return dst
-}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	stduuid "uuid"
 
 	"leat/codecs"
 	"leat/codecs/internal/jsontext"
@@ -87,7 +88,7 @@ func (m *machine) bytes(p *plan, b []byte, i int, wanted bool) (v codecs.Value, 
 		}
 		return v, end
 	case p.as == toUUID && wanted:
-		m.arena = appendUUID(m.arena, b[from:end])
+		m.arena, _ = stduuid.UUID(b[from:end]).AppendText(m.arena) // it never fails
 		return codecs.StringValue(view(m.arena[text:])), end
 	case p.wire != wireString && p.as != toText:
 		return codecs.BytesValue(view(b[from:end])), end

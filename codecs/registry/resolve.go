@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -160,9 +161,7 @@ type draft struct {
 
 // prepare parses a draft. It replaces Latest in references by the current version numbers.
 func (s *session) prepare(r *Registry, d Draft) (*draft, error) {
-	if d.Type == "" {
-		d.Type = Avro
-	}
+	d.Type = cmp.Or(d.Type, Avro)
 	if len(d.Text) > r.limits.SchemaBytes {
 		return nil, fault.New(fault.Unprocessable, CodeSchemaTooLarge, "The schema has %d bytes, but the limit is %d",
 			len(d.Text), r.limits.SchemaBytes)

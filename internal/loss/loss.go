@@ -6,6 +6,7 @@
 package loss
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -63,9 +64,7 @@ func (d Damage) refusal(canConsent bool) *fault.Error {
 		if len(d.Losses) > 0 {
 			text += ", and " + strings.Join(d.Losses, "; ")
 		}
-		if d.Remedy == "" {
-			d.Remedy = "change or delete what depends on it first"
-		}
+		d.Remedy = cmp.Or(d.Remedy, "change or delete what depends on it first")
 	}
 	if d.Remedy != "" {
 		text += "; " + d.Remedy

@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -23,9 +24,7 @@ func Find(ctx context.Context, address string, pattern bool, o Options) (*Store,
 	if pattern = pattern && wildcard >= 0; pattern {
 		at := strings.LastIndexByte(address[:wildcard], '/') + 1
 		place, rest = address[:at], strings.TrimRight(address[at:], "/")
-		if place == "" {
-			place = "./"
-		}
+		place = cmp.Or(place, "./")
 	}
 	s, err := New(place, o)
 	if err != nil {

@@ -3,6 +3,7 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,9 +104,7 @@ func Beside(address string, o Options) (s *Store, name string, err error) {
 	if place == s3Scheme || !validName(name) {
 		return nil, "", fmt.Errorf("%s lacks the name of a file, as in s3://bucket/folder/name", address)
 	}
-	if place == "" {
-		place = "./"
-	}
+	place = cmp.Or(place, "./")
 	s, err = New(place, o)
 	return s, name, err
 }

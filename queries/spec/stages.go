@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -213,12 +214,8 @@ func (g *graph) addLimits() {
 	for _, q := range g.root.Stages {
 		memory, disk = memory+min(q.MaxStateBytes, most), disk+min(q.MaxDiskBytes, most)
 	}
-	if g.root.MaxStateBytes == 0 {
-		g.root.MaxStateBytes = memory
-	}
-	if g.root.MaxDiskBytes == 0 {
-		g.root.MaxDiskBytes = disk
-	}
+	g.root.MaxStateBytes = cmp.Or(g.root.MaxStateBytes, memory)
+	g.root.MaxDiskBytes = cmp.Or(g.root.MaxDiskBytes, disk)
 }
 
 // stageMembers checks what a stage has in place of the members of a whole query.

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,12 +63,9 @@ func ParseDatabases(list string) (*Databases, error) {
 		if !strings.Contains(address, "pool_health_check_period=") {
 			config.HealthCheckPeriod = idleCheck
 		}
-		if config.ConnConfig.RuntimeParams["application_name"] == "" {
-			config.ConnConfig.RuntimeParams["application_name"] = "leat"
-		}
-		if config.ConnConfig.ConnectTimeout == 0 {
-			config.ConnConfig.ConnectTimeout = connectTimeout
-		}
+		params := config.ConnConfig.RuntimeParams
+		params["application_name"] = cmp.Or(params["application_name"], "leat")
+		config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, connectTimeout)
 		// This mode leaves nothing in the session and needs one round trip, so it also works through a pooler.
 		config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec
 		config.ConnConfig.RuntimeParams["client_encoding"] = "UTF8"

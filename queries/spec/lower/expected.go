@@ -142,10 +142,7 @@ func keyWarning(pair [2]spec.Field, names [2]string, kinds [2]expr.Kinds, where 
 		if kinds[1-side] != expr.KindText || kinds[side]&^(expr.KindNumber|expr.KindBool) != 0 {
 			continue
 		}
-		written := pair[side].Expr
-		if written == "" {
-			written = expr.FieldText(pair[side].Path)
-		}
+		written := cmp.Or(pair[side].Expr, expr.FieldText(pair[side].Path))
 		text += fmt.Sprintf(`; to compare them as texts, write string(%s) on the %s in "on"`, written,
 			[...]string{"left", "right"}[side])
 	}

@@ -1,6 +1,7 @@
 package introspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -165,9 +166,7 @@ var errStandby = errors.New("the server is a standby")
 // connect connects with further parameters. Of several hosts it prefers the primary, as a running source does.
 func connect(ctx context.Context, config *pgconn.Config, parameters map[string]string) (*pgconn.PgConn, error) {
 	config = config.Copy()
-	if config.ConnectTimeout == 0 {
-		config.ConnectTimeout = connectTimeout
-	}
+	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, connectTimeout)
 	maps.Copy(config.RuntimeParams, parameters)
 	config.ValidateConnect = func(_ context.Context, conn *pgconn.PgConn) error {
 		if conn.ParameterStatus("in_hot_standby") == "on" {

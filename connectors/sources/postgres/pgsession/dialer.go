@@ -2,6 +2,7 @@
 package pgsession
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,9 +70,7 @@ func (d *Dialer) Settings(connection string) (*pgconn.Config, error) {
 		maps.DeleteFunc(config.RuntimeParams, func(other, _ string) bool { return strings.EqualFold(other, name) })
 		config.RuntimeParams[name] = value
 	}
-	if config.RuntimeParams["application_name"] == "" {
-		config.RuntimeParams["application_name"] = "leat"
-	}
+	config.RuntimeParams["application_name"] = cmp.Or(config.RuntimeParams["application_name"], "leat")
 	config.ValidateConnect = isPrimary
 	return config, nil
 }
