@@ -38,11 +38,11 @@ func TestConflicts(t *testing.T) {
 
 // outcome returns the command tag of a statement, or the SQLSTATE of its error.
 func (n *node) outcome(statement string) string {
-	results, err := n.executor.Run(n.t.Context(), statements.Request{SQL: statement})
-	if err != nil {
+	var last lastStatement
+	if err := n.executor.Execute(n.t.Context(), statements.Request{SQL: statement}, &last); err != nil {
 		return sqlstate.As(err).Code
 	}
-	return results[0].Tag
+	return last.tag
 }
 
 func (r *reference) outcome(statement string) string {

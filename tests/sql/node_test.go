@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/codecs"
 	"leat/connectors"
 	"leat/internal/testenv"
 	"leat/log/bus"
@@ -75,25 +76,47 @@ func (n *node) restart(how restart) {
 func (n *node) run(script string) (a answer, err error) {
 	ctx, cancel := context.WithTimeout(n.t.Context(), testenv.Patience)
 	defer cancel()
-	results, err := n.executor.Run(ctx, statements.Request{SQL: script})
-	if err != nil {
+	var last lastStatement
+	if err := n.executor.Execute(ctx, statements.Request{SQL: script}, &last); err != nil {
 		return a, err
 	}
-	result := results[len(results)-1]
-	for _, c := range result.Columns {
-		a.names, a.types = append(a.names, c.Name), append(a.types, c.Type.Plain().String())
+	return last.answer, nil
+}
+
+// lastStatement is a statements.Receiver that keeps the answer and the command tag of the last statement.
+type lastStatement struct {
+	answer
+	columns []statements.Column
+	tag     string
+}
+
+func (s *lastStatement) Begin(int) { *s = lastStatement{} }
+
+func (*lastStatement) Notice(string) {}
+
+func (s *lastStatement) Columns(columns []statements.Column) error {
+	s.columns = columns
+	for _, c := range columns {
+		s.names, s.types = append(s.names, c.Name), append(s.types, c.Type.Plain().String())
 	}
-	for _, values := range result.Rows {
-		row := make([]string, len(values))
-		for i, v := range values {
-			row[i] = null
-			if !v.IsNull() {
-				row[i] = result.Columns[i].Type.Format(v)
-			}
+	return nil
+}
+
+func (s *lastStatement) Row(values []codecs.Value) error {
+	row := make([]string, len(values))
+	for i, v := range values {
+		row[i] = null
+		if !v.IsNull() {
+			row[i] = s.columns[i].Type.Format(v.Clone())
 		}
-		a.rows = append(a.rows, row)
 	}
-	return a, nil
+	s.rows = append(s.rows, row)
+	return nil
+}
+
+func (s *lastStatement) Complete(tag string) error {
+	s.tag = tag
+	return nil
 }
 
 var stackFrame = regexp.MustCompile(`\w+/\w+\.go:\d+`)

@@ -13,13 +13,13 @@ import (
 // Converge executes a CREATE or a DROP. If the object of a CREATE exists, it gets that definition, and a dependent that
 // cannot follow is an error. Converge does not wait for rebuilds. The warnings of its result are the notices.
 func (x *Executor) Converge(ctx context.Context, r Request, s sql.Statement) (result change.Redefined, err error) {
-	var to collector
+	var to noticeList
 	err = x.doStatement(ctx, r, &Prepared{Statement: s}, &to, func(ctx context.Context, e *execution) error {
 		e.converged = &result
 		_, err := e.define(ctx, s.Command)
 		return err
 	})
-	result.Warnings = to.current.Notices
+	result.Warnings = []string(to)
 	return result, err
 }
 

@@ -187,7 +187,7 @@ func (e *execution) describeInsert(ctx context.Context, s *sql.Insert) error {
 func (x *Executor) Arguments(
 	ctx context.Context, r Request, s sql.Statement, types []sqltype.Type,
 ) (params []*scalar.Expr, err error) {
-	err = x.doStatement(ctx, r, &Prepared{Statement: s}, &collector{}, func(ctx context.Context, e *execution) error {
+	err = x.doStatement(ctx, r, &Prepared{Statement: s}, new(noticeList), func(ctx context.Context, e *execution) error {
 		q, err := e.bind(ctx, s.Command.(*sql.Execute).Params, types)
 		if err != nil {
 			return err
