@@ -69,7 +69,7 @@ var examples = []struct {
 		{"key":"empty"},{"key":"l","value":{"arrayValue":{"values":[{"intValue":1},{"kvlistValue":{"values":[{"key":"k","value":{"stringValue":""}}]}}]}}}]},
 		{"observed_time_unix_nano":1767603601000000000,"severityNumber":"SEVERITY_NUMBER_WARN2","eventName":"e","body":null},{}`), []string{
 		`{"time":"2026-01-05T09:00:00.000000500Z","service":"shop","severity":"Error","observed_time_unix_nano":"2026-01-05T09:00:01.000000000Z",` +
-			`"severity_number":17,"body":"a \"b\"\n","attributes":{"i":-9007199254740993,"f":3.0,"nan":null,"no":false,"b":"/+8=","empty":null,` +
+			`"severity_number":17,"body":"a \"b\"\n","attributes":{"i":-9007199254740993,"f":3.0,"nan":"NaN","no":false,"b":"/+8=","empty":null,` +
 			`"l":[1,{"k":""}]},"trace_id":"` + traceID + `","span_id":null,"scope":"",` + shopEnd,
 		`{"time":"2026-01-05T09:00:01.000000000Z","service":"shop","severity":"WARN2","observed_time_unix_nano":"2026-01-05T09:00:01.000000000Z",` +
 			`"severity_number":14,"body":null,"attributes":{},"trace_id":null,"span_id":null,"event_name":"e","scope":"",` + shopEnd,
@@ -286,4 +286,17 @@ func BenchmarkSpans(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*spans), "ns/span")
+}
+
+func TestFloatsKeepTheirValues(t *testing.T) {
+	t.Parallel()
+	for sent, want := range map[string]string{
+		`"Infinity"`: `"Infinity"`, `"-Infinity"`: `"-Infinity"`, `"NaN"`: `"NaN"`,
+		"-0": "-0.0", "100": "100.0", "0.1": "0.1", "1e21": "1e+21", "1e-7": "1e-7",
+	} {
+		records, _, err := flattenJSON(Logs, logsOf(`{"body":{"doubleValue":`+sent+`}}`))
+		if err != nil || len(records) != 1 || !strings.Contains(records[0], `"body":`+want+",") {
+			t.Errorf("%s: got %q and %v, want the body %s", sent, records, err, want)
+		}
+	}
 }

@@ -183,16 +183,13 @@ func (w *writer) time(out []byte, ns uint64) []byte {
 	return append(out, `Z"`...)
 }
 
-// appendFloat appends a float so that readers do not take it for an integer. JSON has no NaN and no infinity.
+// appendFloat appends a float so that readers do not take it for an integer. NaN and the infinities become strings.
 func appendFloat(out []byte, f float64) []byte {
-	if math.IsNaN(f) || math.IsInf(f, 0) {
-		return append(out, "null"...)
+	if name := codecs.FloatName(f); name != "" {
+		return codecs.AppendJSONString(out, name)
 	}
-	format, start := byte('f'), len(out)
-	if abs := math.Abs(f); abs != 0 && (abs < 1e-6 || abs >= 1e21) {
-		format = 'e'
-	}
-	if out = strconv.AppendFloat(out, f, format, -1, 64); format == 'f' && bytes.IndexByte(out[start:], '.') < 0 {
+	start := len(out)
+	if out = codecs.AppendJSON(out, codecs.FloatValue(f)); !bytes.ContainsAny(out[start:], ".e") {
 		out = append(out, ".0"...)
 	}
 	return out
