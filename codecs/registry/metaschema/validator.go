@@ -90,8 +90,9 @@ func (v *Validator) Validate(text []byte) error {
 	if err != nil {
 		return err
 	}
-	if hasLongExponent(value) {
-		return &codecs.MemberError{Reason: "a number has an exponent of more than three digits"}
+	if hasLongNumber(value) {
+		return &codecs.MemberError{Reason: fmt.Sprintf(
+			"a number has more than %d characters, or an exponent of more than three digits", maxNumberBytes)}
 	}
 	err = v.schema.Validate(value)
 	invalid, ok := errors.AsType[*jsonschema.ValidationError](err)
@@ -110,17 +111,21 @@ func (v *Validator) Validate(text []byte) error {
 	return &codecs.MemberError{Path: pathIn(value, at), Reason: cmp.Or(reason, fmt.Sprint(leaf))}
 }
 
-// hasLongExponent reports whether a value has a number like 1e-999999, which the library would expand to all its digits.
-func hasLongExponent(value any) bool {
+// maxNumberBytes limits the text of a number. The library reduces it as a fraction, which takes quadratic time.
+const maxNumberBytes = 1000
+
+// hasLongNumber reports whether a value has a number beyond maxNumberBytes, or one like 1e-999999, which the library
+// would expand in full.
+func hasLongNumber(value any) bool {
 	switch v := value.(type) {
 	case json.Number:
 		at := strings.IndexAny(string(v), "eE")
-		return at >= 0 && len(strings.TrimLeft(string(v[at+1:]), "+-0")) > 3
+		return len(v) > maxNumberBytes || at >= 0 && len(strings.TrimLeft(string(v[at+1:]), "+-0")) > 3
 	case []any:
-		return slices.ContainsFunc(v, hasLongExponent)
+		return slices.ContainsFunc(v, hasLongNumber)
 	case map[string]any:
 		for _, member := range v {
-			if hasLongExponent(member) {
+			if hasLongNumber(member) {
 				return true
 			}
 		}
