@@ -19,12 +19,16 @@ import (
 )
 
 // Validator checks JSON values against a JSON Schema. It is safe for concurrent use.
-type Validator struct{ schema *jsonschema.Schema }
+type Validator struct {
+	schema *jsonschema.Schema
+	// opposite accepts what schema refuses. Under "not", the library does not record where a value is wrong.
+	opposite *jsonschema.Schema
+}
 
 // Compile returns the validator of a schema, which may refer to references and to nothing else. A schema without
 // "$schema" has the newest version of JSON Schema in which it is valid, and its formats are checked.
 func Compile(text string, references []codecs.NamedSchema) (*Validator, error) {
-	const location = "leat://registry/schema"
+	const location, oppositeLocation = "leat://registry/schema", "leat://opposite/schema"
 	schema, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
 	if err != nil {
 		return nil, err
@@ -39,12 +43,14 @@ func Compile(text string, references []codecs.NamedSchema) (*Validator, error) {
 		if object["$schema"] == nil {
 			c.AssertFormat()
 		}
-		if err := c.AddResource(location, schema); err != nil {
+		negated := map[string]any{"not": map[string]any{"$ref": location}}
+		if err := cmp.Or(c.AddResource(location, schema), c.AddResource(oppositeLocation, negated)); err != nil {
 			return nil, err
 		}
 		compiled, err := c.Compile(location)
 		if err == nil {
-			return &Validator{compiled}, nil
+			opposite, err := c.Compile(oppositeLocation)
+			return &Validator{compiled, opposite}, err
 		}
 		first = cmp.Or(first, err)
 	}
@@ -94,6 +100,12 @@ func (v *Validator) Validate(text []byte) error {
 		return &codecs.MemberError{Reason: fmt.Sprintf(
 			"a number has more than %d characters, or an exponent of more than three digits", maxNumberBytes)}
 	}
+	if pathSteps(value, 0) > maxPathSteps {
+		if v.opposite.Validate(value) == nil {
+			return &codecs.MemberError{Reason: "it is too large to say which field is wrong"}
+		}
+		return nil
+	}
 	err = v.schema.Validate(value)
 	invalid, ok := errors.AsType[*jsonschema.ValidationError](err)
 	if !ok {
@@ -109,6 +121,26 @@ func (v *Validator) Validate(text []byte) error {
 		at, reason = append(at, slices.Min(k.Properties)), "the schema has no such field"
 	}
 	return &codecs.MemberError{Path: pathIn(value, at), Reason: cmp.Or(reason, fmt.Sprint(leaf))}
+}
+
+// maxPathSteps limits the memory of errors. The library keeps the path of every wrong part of a value, which would take
+// gigabytes for a long array that is nested deeply.
+const maxPathSteps = 256 << 10
+
+// pathSteps returns the total length of the paths of a value at a depth, and of all its parts.
+func pathSteps(value any, depth int) int {
+	steps := depth
+	switch v := value.(type) {
+	case []any:
+		for _, element := range v {
+			steps += pathSteps(element, depth+1)
+		}
+	case map[string]any:
+		for _, member := range v {
+			steps += pathSteps(member, depth+1)
+		}
+	}
+	return steps
 }
 
 // maxNumberBytes limits the text of a number. The library reduces it as a fraction, which takes quadratic time.
