@@ -10,6 +10,9 @@ func goalOf(group string) string {
 	const resumed = "at most 1.5 times as long as with the small state"
 	return map[string]string{
 		"appends-written":      "at most 1.3 bytes for each byte of records",
+		"bus-writes":           "2 for a worker, and 3 for a member",
+		"bus-cluster":          "a P50 of at most 1.5 of NATS",
+		"bus-webhook":          "a P50 of at most 50 ms",
 		"cores":                "0.85 of the gain of independent queries, and at most 0.1 of the work serial",
 		"costs-join":           "at most 2.5 times for pairs on arrival, and 4.5 times for a spilled join",
 		"costs-encoding":       "at most 3 times",
@@ -50,6 +53,8 @@ func goalOf(group string) string {
 		"release-nexmark":      release,
 		"release-moments": "on one node, a view answers in a millisecond; on 3 nodes, its P50 is at most 2 ms above that " +
 			"of the release, and the P99 of the SELECT is below 250 ms",
+		"bus-node": "a P50 of at most 4 of Redis with 1 worker, and 2.5 with 200; at least 0.8 of its rate with 1 job a " +
+			"call, and at most twice its processor time with 100",
 		"kafka-through-backlog":  "no late row, less than 512 MiB, and less processor time than MirrorMaker and Leat",
 		"kafka-through-latency":  "a P50 of at most 100 ms for the filter",
 		"kafka-through-size":     "at most 1.5 times Kafka's",

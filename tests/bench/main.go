@@ -67,7 +67,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	flags.IntVar(&o.records, "records", 10_000_000, "how many records -long fills in")
 	flags.StringVar(&o.release, "release", "", "program of "+releaseName+" (default: built from its commit)")
 	flags.Float64Var(&o.scale, "scale", 1,
-		"factor for the data of the rows of job, costs, nexmark, tpch, cores, pattern, release, state, tier, "+
+		"factor for the data of the rows of job, bus, costs, nexmark, tpch, cores, pattern, release, state, tier, "+
 			"postgres and kafka, to try them quickly")
 	flags.DurationVar(&o.level, "level", 0, "also check for so long that the use of the disk levels off, as the row level")
 	flags.BoolVar(&noop, "serve-noop", false, "be the server that does nothing")
