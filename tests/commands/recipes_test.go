@@ -1,6 +1,9 @@
 package commands
 
 import (
+	"bufio"
+	"errors"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -8,6 +11,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/tests/nodetest"
 )
 
 // TestRecipes runs the commands of all recipes on one node, and checks that the spec and the SQL show the same rows.
@@ -18,6 +22,7 @@ func TestRecipes(t *testing.T) {
 	if err != nil || len(pages) < 7 {
 		t.Fatalf("the recipes are %v, %v", pages, err)
 	}
+	pages = slices.DeleteFunc(pages, func(path string) bool { return programRecipes[filepath.Base(path)] != "" })
 	testenv.Tool(t, "curl")
 	w := newWorkspace(t)
 	for _, path := range pages {
@@ -32,6 +37,50 @@ func TestRecipes(t *testing.T) {
 		})
 	}
 	w.awaitHealthyQueries(t)
+}
+
+// programRecipes has the first line that the programs of a recipe print, by its page.
+var programRecipes = map[string]string{"worker.md": "sent to ada@example.com", "request-reply.md": "49"}
+
+// TestProgramsOfRecipes runs each program on a node of its own, after the commands of its page.
+func TestProgramsOfRecipes(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for name, want := range programRecipes {
+		for language, command := range map[string][]string{"python": {"python3", "-"}, "js": {"node", "--input-type=module"}} {
+			t.Run(name+" in "+language, func(t *testing.T) {
+				w, source := newWorkspace(t), ""
+				w.follow(t, readPage(t, "recipes/"+name), func(b block) {
+					if b.language == language {
+						source = strings.ReplaceAll(b.text, "http://localhost:1109", w.url)
+					}
+				})
+				program := exec.CommandContext(nodetest.Deadline(t), testenv.Tool(t, command[0]), command[1:]...)
+				program.Stdin, program.Stderr = strings.NewReader(source), t.Output()
+				out, err := program.StdoutPipe()
+				if err = errors.Join(err, program.Start()); err != nil {
+					t.Fatal(err)
+				}
+				defer func() { _, _ = program.Process.Kill(), program.Wait() }()
+				if line, err := bufio.NewReader(out).ReadString('\n'); line != want+"\n" {
+					t.Fatalf("it prints %q, %v", line, err)
+				}
+				if name == "worker.md" {
+					awaitFinishedMails(t, nodetest.Dial(t, w.url))
+				}
+			})
+		}
+	}
+}
+
+// awaitFinishedMails waits until the worker of the recipe has acknowledged one job, and given up the other.
+func awaitFinishedMails(t *testing.T, c *nodetest.Client) {
+	testenv.Eventually(t, "both jobs are finished", func() bool {
+		letters, _ := c.Get(t.Context(), "/broker/topics/mails.senders.dead/records", nil)
+		groups, err := c.Get(t.Context(), "/broker/topics/mails/groups", nil)
+		return strings.Contains(string(letters), `"leat-reason":"no such address"`) && err == nil &&
+			!regexp.MustCompile(`"lag":[1-9]`).Match(groups)
+	})
 }
 
 var (
