@@ -373,7 +373,7 @@ check('a topic shows who reads it, and the cluster its free disk space', async (
   await call('GET', '/broker/queue/flights/mail?limit=3&lease_ms=3600000')
   await page.goto(`${node.address}/#/topics/flights?show=groups`)
   await page.getByRole('row', { name: /^billing/ }).getByText('ada: 0').waitFor()
-  await page.getByRole('row', { name: /^mail/ }).getByRole('cell', { name: '3 records' }).waitFor()
+  await page.getByRole('row', { name: /^mail/ }).getByText('3 leased').waitFor()
   await page.goto(`${node.address}/#/cluster`)
   await page.getByRole('cell', { name: /^[\d.]+ [MGT]B free of / }).waitFor()
 })

@@ -6,6 +6,7 @@ export type QueryStatus = components['schemas']['QueryStatus']
 export type QueryProgress = components['schemas']['QueryProgress']
 export type PlanNode = components['schemas']['PlanNode']
 export type Topic = Answer<Operation<'/broker/topics/{topic}', 'get'>>
+export type ListedGroup = Answer<Operation<'/broker/topics/{topic}/groups', 'get'>>['groups'][number]
 export type BrowsedRecord = Answer<Operation<'/broker/topics/{topic}/records', 'get'>>['records'][number]
 
 type Stale = components['schemas']['Stale']

@@ -163,6 +163,15 @@ async function retry(name: string, reload: () => void): Promise<void> {
   await act(name, 'resume', `${name} goes on`, reload)
 }
 
+async function sendRefusedRows(name: string): Promise<void> {
+  try {
+    const { retried, warnings } = await call('post', '/queries/{query}/retry', { path: { query: name } })
+    tellOutcome(retried === 0 ? 'No row has been refused since the last retry' : `${name} sends ${plural(retried, 'row')} again`, warnings)
+  } catch (error) {
+    tellFailure(error)
+  }
+}
+
 function Actions({ query, reload }: { query: QueryStatus; reload: () => void }) {
   const go = useGo()
   const { name, state } = query
@@ -339,12 +348,17 @@ function Log({ log, query, tail }: { log: LogName; query: QueryStatus; tail: Tai
         <span class="quiet small">
           {log === 'results' && (query.changes ? 'Changes, newest first. A row replaces older ones with the same key.' : 'Newest first.')}
           {log === 'late' && 'Records whose windows had closed before they were read.'}
-          {log === 'dead' && 'Records, and rows of groups or joins, that could not be decoded or processed.'}
+          {log === 'dead' && 'Records, and rows of groups or joins, that could not be decoded or processed, and rows that the sink has refused.'}
         </span>
         <span class="row">
           {fresh > 0 && (
             <button type="button" class="plain" onClick={() => setShown(tail)}>
               Show {plural(fresh, 'new row')}
+            </button>
+          )}
+          {log === 'dead' && query.sinks?.some((sink) => sink.log === 'results') && (
+            <button type="button" class="plain" onClick={() => void sendRefusedRows(query.name)}>
+              Send refused rows again
             </button>
           )}
           {log === 'results' && <ExportButtons name={query.name} command={`leat query results ${query.name}${query.version ? ' --recomputed' : ''} --to FILE`} note={query.changes ? 'They are changes, marked with _op, _offset and _key.' : undefined} pages={(signal) => resultPages(query, signal)} />}

@@ -10,6 +10,9 @@ import { RowTable } from '../ui/rows'
 
 const placeOf = (record: BrowsedRecord): string => `${record.partition}/${record.offset}`
 
+/** Why a queue has given up the job in a dead letter. */
+const failureOf = (record: BrowsedRecord): string | undefined => (record.headers as Record<string, string> | undefined)?.['leat-reason']
+
 /** What an export has of records. As in the files of `leat consume`, deletions and records that cannot be decoded are left out. */
 export const valuesOf = (records: BrowsedRecord[]): Json[] => records.filter((record) => !record.deleted && !record.reason).map((record) => record.value as Json)
 
@@ -54,6 +57,7 @@ export function RecordTable({ topic, records, opened, first }: { topic: Topic; r
           },
           { title: 'Stored', cell: (i) => <Time ms={records[i]!.time_ms} /> },
           ...(records.some((r) => r.key !== null) ? [{ title: 'Key', cell: (i: number) => <Key record={records[i]!} /> }] : []),
+          ...(records.some(failureOf) ? [{ title: 'Given up because', cell: (i: number) => failureOf(records[i]!), wrap: true }] : []),
           ...(records.some((r) => r.reason && r.text === undefined) ? [{ title: 'Not readable', cell: (i: number) => <span class="state failed">{records[i]!.text === undefined && records[i]!.reason}</span> }] : []),
         ]}
       />

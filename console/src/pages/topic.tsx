@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import { address, call, curl, type Topic as Described } from '../api/client'
+import { address, call, curl, type ListedGroup, type Topic as Described } from '../api/client'
 import { despiteLosses } from '../consent'
 import { useLive } from '../live'
 import { link, route, setParams, useGo } from '../route'
@@ -11,6 +11,7 @@ import { Import } from './import'
 import { Intake, RefusedHooks, seesRefusedHooks } from './intake'
 import { Neighbours } from './neighbours'
 import { linesOf } from './produced'
+import { isQueue, Jobs, QueueActions, QueueSettings } from './queue'
 import { Records } from './records'
 import { Settings } from './settings'
 import { sizesOf } from './topics'
@@ -105,10 +106,26 @@ async function groupsOf(topic: string, signal: AbortSignal) {
 
 function Groups({ topic }: { topic: string }) {
   const live = useLive((signal) => groupsOf(topic, signal), `groups/${topic}`, 3000)
+  const [edited, setEdited] = useState<{ group?: ListedGroup }>()
   if (!live.data) return live.error === undefined ? <p class="empty">Loading…</p> : <Problem error={live.error} />
-  if (live.data.length === 0) return <HowToRead topic={topic} />
-  const shared = live.data.some((group) => group.members)
-  const queues = live.data.some((group) => group.partitions.some((p) => p.leased))
+  return (
+    <div class="stack">
+      {live.data.length === 0 ? <HowToRead topic={topic} /> : <GroupTable topic={topic} groups={live.data} edit={(group) => setEdited({ group })} reload={live.reload} />}
+      {may('admin', topic) && (
+        <div>
+          <button type="button" onClick={() => setEdited({})}>
+            New queue
+          </button>
+        </div>
+      )}
+      {edited && <QueueSettings topic={topic} group={edited.group} close={() => (setEdited(undefined), live.reload())} />}
+    </div>
+  )
+}
+
+function GroupTable({ topic, groups, edit, reload }: { topic: string; groups: Group[]; edit: (group: Group) => void; reload: () => void }) {
+  const shared = groups.some((group) => group.members)
+  const queues = groups.some(isQueue)
   return (
     <Table
       label="Groups"
@@ -117,11 +134,12 @@ function Groups({ topic }: { topic: string }) {
         right('Records behind'),
         right('Time behind'),
         shared && 'Members and their partitions',
-        queues && 'Handed out to workers',
+        queues && 'Jobs',
+        queues && 'Queue',
         'Committed, by partition',
       ]}
     >
-      {live.data.map((group) => {
+      {groups.map((group) => {
         const lag = group.partitions.reduce((sum, p) => sum + p.lag, 0)
         return (
           <tr key={group.group}>
@@ -135,7 +153,16 @@ function Groups({ topic }: { topic: string }) {
                 <Members group={group} />
               </td>
             )}
-            {queues && <td class="small nowrap">{leasesOf(group)}</td>}
+            {queues && (
+              <>
+                <td class="small nowrap">
+                  <Jobs group={group} />
+                </td>
+                <td class="small">
+                  <QueueActions topic={topic} group={group} edit={() => edit(group)} reload={reload} />
+                </td>
+              </>
+            )}
             <td class="small" style={{ minWidth: '240px' }}>{group.partitions.map((p) => `${p.partition}: ${p.committed_offset ?? 'none'}${p.lag > 0 ? ` (${short(p.lag)} left)` : ''}`).join(', ')}</td>
           </tr>
         )
@@ -200,14 +227,6 @@ function ranges(numbers: number[]): string {
   return runs.map(([from, to]) => (from === to ? `${from}` : `${from}–${to}`)).join(', ')
 }
 
-/** What the workers of a queue have not finished. */
-function leasesOf({ partitions }: Group): string {
-  const leased = partitions.reduce((sum, p) => sum + (p.leased ?? 0), 0)
-  const attempts = Math.max(0, ...partitions.map((p) => p.attempts ?? 0))
-  if (leased === 0) return '–'
-  return `${plural(leased, 'record')}${attempts > 1 ? `, one of them ${attempts} times` : ''}`
-}
-
 function Partitions({ topic }: { topic: Described }) {
   const aborted = topic.detail.some((p) => p.hidden)
   const held = topic.detail.some((p) => p.held_by)
@@ -250,6 +269,7 @@ function Produce({ topic }: { topic: Described }) {
   const [lines, setLines] = useState('')
   const [key, setKey] = useState('')
   const [partition, setPartition] = useState('')
+  const [delay, setDelay] = useState('')
   const [error, setError] = useState<unknown>()
   const [done, setDone] = useState('')
   const [sending, setSending] = useState(false)
@@ -258,7 +278,7 @@ function Produce({ topic }: { topic: Described }) {
   const schema = topic.detail[0]?.schema
   const binary = schema && schema.type !== 'JSON' ? schema : undefined
   const encoding = binary && encodes ? { subject: binary.subject, message } : {}
-  const query = { ...encoding, key: key || undefined, partition: partition === '' ? undefined : Number(partition) }
+  const query = { ...encoding, key: key || undefined, partition: partition === '' ? undefined : Number(partition), delay_ms: delay === '' ? undefined : Number(delay) * 1000 }
   const path = { topic: topic.topic }
   const send = async () => {
     setError(undefined)
@@ -310,6 +330,10 @@ function Produce({ topic }: { topic: Described }) {
               </option>
             ))}
           </select>
+        </label>
+        <label class="field">
+          Delay for queues, in seconds
+          <input type="number" min={0} value={delay} onInput={(e) => setDelay(e.currentTarget.value)} />
         </label>
         <button type="submit" class="main" disabled={sending}>
           Send
