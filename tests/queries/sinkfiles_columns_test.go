@@ -1,6 +1,8 @@
 package queries
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"leat/codecs/compression"
+	"leat/codecs/parquetfile"
 	"leat/log/bus"
 	"leat/queries/manage/preview"
 	"leat/queries/output"
@@ -41,13 +44,9 @@ func TestAdvisedColumnsHoldAllValues(t *testing.T) {
 		first, later, declared string
 		want                   []string // the rows if they are not read as they were written
 	}{
-		{`{"v":0}`, `{"v":0.25}`, `{"v": "float"}`, nil},
-		{`{"v":0,"w":1,"x":1}`, `{"v":0.5,"w":1.5,"x":2}`, `{"v": "float", "w": "float"}`, nil},
-		{`{"v":1}`, `{"v":123456789012345678901}`, `{"v": "decimal(38,0)"}`, nil},
 		{`{"v":1}`, `{"v":"n/a"}`, `{"v": "json"}`, nil},
-		{`{"v":[1]}`, `{"v":[1.5]}`, `{"v": ["float"]}`, nil},
 		{`{"v":[1]}`, `{"v":true}`, `{"v": "json"}`, nil},
-		{`{"v":{"a":1,"b":true}}`, `{"v":{"a":1.5,"b":false}}`, `{"v": {"a": "float", "b": "bool"}}`, nil},
+		{`{"v":{"a":1,"b":true}}`, `{"v":{"a":"x","b":false}}`, `{"v": {"a": "json", "b": "bool"}}`, nil},
 		{`{"n":1,"v":null}`, `{"n":2,"v":"x"}`, `{"v": "text"}`, nil},
 		{`{"n":1,"v":null}`, `{"n":2,"v":null}`, `{"v": "text"}`, nil},
 		{`{"n":1,"v":[]}`, `{"n":2,"v":[7]}`, `{"v": ["int"]}`, nil},
@@ -83,6 +82,63 @@ func TestAdvisedColumnsHoldAllValues(t *testing.T) {
 				t.Errorf("with %s, the rows are %s, want %s", advice[1], got, want)
 			}
 			m.wantSinkWarning("q", "")
+		})
+	}
+}
+
+// layouts returns the different row types of the Parquet files.
+func (l lake) layouts(t *testing.T) (list []string) {
+	t.Helper()
+	for _, name := range l.names(t) {
+		content, err := os.ReadFile(filepath.Join(string(l), name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := parquetfile.NewReader(bytes.NewReader(content), int64(len(content)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, _ := json.Marshal([]any{r.Type().Stored(), r.Without()})
+		list = append(list, string(text))
+	}
+	return slices.Compact(list)
+}
+
+// TestInferredNumbersAreWidened: all files get the wider column, because readers take the types of the first one.
+func TestInferredNumbersAreWidened(t *testing.T) {
+	t.Parallel()
+	const others = `"at":"x","o":{"l":[true,null]},"j":[1,"a"]`
+	for _, c := range []struct {
+		values, want string // of the field v, each in a file of its own
+		waits        bool
+	}{
+		{`19 20 19.5 21`, `19 19.5 20 21`, false},
+		{`[1] [2,2.5]`, `[1] [2,2.5]`, false},
+		{`{"a":1,"b":2} {"a":1.5,"b":3}`, `{"a":1,"b":2} {"a":1.5,"b":3}`, false},
+		{`1 123456789012345678901 0.25`, `0.25 1.00 123456789012345678901.00`, false},
+		{`1 9007199254740993 0.25`, `1 9007199254740993`, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, b := newLake(t), querytest.Bus(t, nil)
+			m := l.start(t, b)
+			defer func() { m.stop() }()
+			m.create(toFiles(`}`, `,"every":"1s","partition_by":["k"]`))
+			for i, v := range strings.Fields(c.values) {
+				querytest.Append(t, b, 0, fmt.Sprintf(`{"k":%d,"v":%s,%s}`, i%2, v, others))
+				time.Sleep(2 * time.Second)
+				m.stop()
+				m = l.start(t, b)
+			}
+			var want []string
+			for v := range strings.FieldsSeq(c.want) {
+				want = append(want, `{"v":`+v+`,`+others+`}`)
+			}
+			querytest.WantRows(t, c.values, slices.Sorted(slices.Values(l.rowsIn(t, "q"))), want...)
+			time.Sleep(time.Minute)
+			if s := m.status("q"); len(l.layouts(t)) != 1 || (s.Sinks[0].Lag > 0) != c.waits {
+				t.Errorf("%s: the files have the types %s, and the sink is %+v", c.values, l.layouts(t), s.Sinks[0])
+			}
+			m.wantSinkWarning("q", map[bool]string{true: "is refused"}[c.waits])
 		})
 	}
 }

@@ -126,12 +126,12 @@ func TestFilesAreClosedByTimeOrSize(t *testing.T) {
 		time.Sleep(21 * time.Second)
 		l.want(t, `q/q-0 {"n":0}`, `q/q-0 {"n":1}`)
 		b.SetTime(time.Now().UnixMilli())
-		querytest.Append(t, b, 0, `{"n":2}`, `{"n":3}`, `{"n":4.5}`, `{"n":5}`)
-		l.want(t, `q/q-0 {"n":0}`, `q/q-0 {"n":1}`) // the batch waits, because 4.5 does not fit
+		querytest.Append(t, b, 0, `{"n":2}`, `{"n":3}`, `{"n":"a"}`, `{"n":5}`)
+		l.want(t, `q/q-0 {"n":0}`, `q/q-0 {"n":1}`) // the batch waits, because a text does not fit
 		if _, err := m.edit(toFiles(`},`+withErrors, `,"every":"1m","max_bytes":21`)); err != nil {
 			t.Fatal(err)
 		}
-		l.want(t, `q/q-0 {"n":0}`, `q/q-0 {"n":1}`, `q/q-2 {"n":2}`, `q/q-2 {"n":3}`, `q/q-2 {"n":null,"_rest":{"n":4.5}}`)
+		l.want(t, `q/q-0 {"n":0}`, `q/q-0 {"n":1}`, `q/q-2 {"n":2}`, `q/q-2 {"n":3}`, `q/q-2 {"n":null,"_rest":{"n":"a"}}`)
 		m.wantSinkWarning("q", `1 of its rows with a value in the column "_rest"`)
 	})
 }

@@ -23,6 +23,8 @@ type filesColumns struct {
 	Misfits parquetfile.Misfits `json:"misfits,omitzero"`
 	// Late has the members that have more columns in later files than in the first one.
 	Late []string `json:"late,omitempty"`
+	// Narrow has the members that cannot be widened, because of values in earlier files. See widen.go.
+	Narrow []string `json:"narrow,omitempty"`
 	// Inherited has the columns of the runs in filesRun.Continued, until this run has chosen its own.
 	Inherited *parquetfile.Schema `json:"inherited,omitempty"`
 	// AddsKey means that the rows have the member _key. Keyless means that they need it, and that the run began

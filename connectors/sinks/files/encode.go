@@ -50,7 +50,7 @@ func (t *writer) newEncoder(unfit *unfitRows) fileEncoder {
 			}
 		}
 		err := w.Close()
-		if err == nil && unfit != nil && len(unfit.reasons) > 0 {
+		if err == nil && unfit != nil && (unfit.isWider || len(unfit.reasons) > 0) {
 			return nil, errUnfit
 		}
 		t.saved.Misfits = w.Misfits

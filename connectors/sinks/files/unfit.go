@@ -16,8 +16,8 @@ import (
 // A Parquet column whose type the spec or the plan gives refuses the values that do not fit it. These are found while
 // a file is encoded, so batches without them are encoded only once.
 //
-// So does an inferred column. It cannot get a wider type in later files, because readers take the types of a folder's
-// first file. With "on_error", its values go to parquetfile.Rest instead.
+// So does an inferred column, unless it has numbers and can be widened. With "on_error", its values go to
+// parquetfile.Rest instead.
 
 var errUnfit = errors.New("a value does not fit its column")
 
@@ -28,6 +28,9 @@ type unfitRows struct {
 
 	writer *writer
 	probe  *parquetfile.Schema // a copy of the columns that finds the wider types; nil with "on_error"
+
+	wider   *parquetfile.Schema // a copy of the columns whose numbers have been widened for the rows so far
+	isWider bool                // it differs from the columns
 }
 
 func (t *writer) newUnfitRows(ctx context.Context) (*unfitRows, error) {
@@ -35,7 +38,7 @@ func (t *writer) newUnfitRows(ctx context.Context) (*unfitRows, error) {
 		return nil, nil
 	}
 	planned, err := t.plannedFields(ctx)
-	u := &unfitRows{typed: map[string]bool{}, reasons: map[string]string{}, writer: t}
+	u := &unfitRows{typed: map[string]bool{}, reasons: map[string]string{}, writer: t, wider: t.newProbe()}
 	if t.OnRefusal != sink.DeadLetter {
 		u.probe = t.newProbe()
 	}
@@ -52,12 +55,17 @@ func (u *unfitRows) note(row, rest []byte) (isUnfit bool) {
 		return false
 	}
 	codecs.EachPart(rest, func(name, value []byte) {
+		if !u.typed[string(name)] && !slices.Contains(u.writer.saved.Narrow, string(name)) &&
+			!slices.Contains(u.writer.partitionBy, string(name)) {
+			member := slices.Concat(codecs.AppendJSONText([]byte("{"), name), []byte(":"), value, []byte("}"))
+			u.isWider = u.wider.WidenNumbers(member) || u.isWider
+		}
 		if !isUnfit && u.typed[string(name)] {
 			isUnfit = true
 			u.reasons[string(row)] = fmt.Sprintf("field %q: %s does not fit its column", name, codecs.Excerpt(string(value)))
 		}
 	})
-	return isUnfit || u.probe != nil && u.noteInferred(row, rest)
+	return isUnfit || u.isWider || u.probe != nil && u.noteInferred(row, rest)
 }
 
 // noteInferred is note for the columns with inferred types. The reason has the declaration that the row needs.
@@ -93,23 +101,28 @@ func (t *writer) newProbe() *parquetfile.Schema {
 }
 
 // refuseUnfit removes the unfit rows from all files of a batch and turns them into dead letters, if the policy allows
-// that. A repeated attempt finds the same rows.
+// that. A repeated attempt finds the same rows. It changes nothing and returns errUnfit if a row needs wider numbers.
 func (t *writer) refuseUnfit(ctx context.Context, b *fileBatch, encode fileEncoder, u *unfitRows) error {
 	var refused []sink.Skip
-	for _, file := range b.files {
+	fitting := make([][][]byte, len(b.files))
+	for k, file := range b.files {
 		clear(u.reasons)
 		if _, err := encode(file); err != nil && !errors.Is(err, errUnfit) {
 			return err
 		}
-		rows := file.rows
-		file.rows = nil
-		for i, row := range rows {
+		for i, row := range file.rows {
 			if reason, isUnfit := u.reasons[string(row)]; isUnfit {
 				refused = append(refused, sink.Skip{Offset: file.offsets[i] - t.saved.Base, Reason: reason})
 			} else {
-				file.rows = append(file.rows, row)
+				fitting[k] = append(fitting[k], row)
 			}
 		}
+	}
+	if u.isWider {
+		return errUnfit
+	}
+	for k, file := range b.files {
+		file.rows = fitting[k]
 	}
 	clear(u.reasons)
 	slices.SortFunc(refused, func(a, b sink.Skip) int { return cmp.Compare(a.Offset, b.Offset) })

@@ -287,10 +287,22 @@ func (t *writer) finish(ctx context.Context, b *fileBatch) error {
 	}
 	t.Memory.Add(int64(b.memory))
 	defer t.Memory.Release(int64(b.memory))
-	unfit, err := t.newUnfitRows(ctx)
-	if err != nil {
-		return err
+	for {
+		unfit, err := t.newUnfitRows(ctx)
+		if err == nil {
+			err = t.putAll(ctx, b, unfit)
+		}
+		if !errors.Is(err, errUnfit) {
+			return err
+		}
+		if err := t.widen(ctx, unfit.wider); err != nil {
+			return err
+		}
 	}
+}
+
+// putAll is finish with the present columns. It returns errUnfit if they have to be widened first.
+func (t *writer) putAll(ctx context.Context, b *fileBatch, unfit *unfitRows) error {
 	encoder := t.newEncoder(unfit)
 	for files := range slices.Chunk(b.files[t.saved.Files:], filesPerStep) {
 		misfits := t.saved.Misfits
