@@ -6,8 +6,6 @@ import (
 	"hash/crc32"
 	"math"
 	"strconv"
-
-	"leat/codecs/decimal"
 )
 
 // Detail is what a binary record says about a value beyond its Kind and its JSON text: the part of a time below a
@@ -64,19 +62,23 @@ func (d Detail) Nanos() int64 {
 // WithFraction returns a time or a duration as a number of milliseconds that includes the nanoseconds of its detail. It
 // returns all other values as they are.
 func (v Value) WithFraction() Value {
-	const places = 6
 	nanos := v.Detail().Nanos()
 	if v.Kind != Int || nanos == 0 {
 		return v
 	}
-	if ms := v.Int(); ms >= 0 {
-		text := strconv.AppendInt(make([]byte, 0, 24), ms, 10)
-		point := len(text)
-		text = strconv.AppendInt(text, nanosPerMs+nanos, 10)
-		text[point] = '.'
-		return Value{Kind: Decimal, Str: viewString(bytes.TrimRight(text, "0"))}
+	return Value{Kind: Decimal, Str: viewString(appendFraction(make([]byte, 0, 24), v.Int(), nanos))}
+}
+
+// appendFraction appends the sum of some milliseconds and of nanoseconds from 1 to 999,999.
+func appendFraction(dst []byte, ms, nanos int64) []byte {
+	if ms < 0 {
+		dst, ms, nanos = append(dst, '-'), -(ms + 1), nanosPerMs-nanos
 	}
-	return DecimalValue(decimal.FromInt(v.Int()).Add(decimal.FromInt(nanos).Shift(-places)).Trim())
+	dst = strconv.AppendInt(dst, ms, 10)
+	point := len(dst)
+	dst = strconv.AppendInt(dst, nanosPerMs+nanos, 10)
+	dst[point] = '.'
+	return bytes.TrimRight(dst, "0")
 }
 
 // WithoutFraction reverses WithFraction for any number of milliseconds, to the nearest nanosecond. It returns other

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"leat/codecs/internal/jsontext"
@@ -55,35 +56,56 @@ func SplitDetails(list, text []byte) (details, plain []byte) {
 }
 
 // MergeDetails reverses SplitDetails, and appends the text to dst. It ignores the list from its first invalid entry on.
+// The plain text may also be that of AppendFractions.
 func MergeDetails(dst, details, plain []byte) []byte {
+	written := uint64(0) // bytes of the text before the next detail that dst has already
 	for {
 		length, n := binary.Uvarint(details)
 		detail, m := binary.Uvarint(details[max(n, 0):])
-		if n <= 0 || m <= 0 || length > uint64(len(plain)) {
+		if length -= written; n <= 0 || m <= 0 || length > uint64(len(plain)) {
 			return append(dst, plain...)
 		}
 		dst = jsontext.AppendDetail(append(dst, plain[:length]...), detail)
-		details = details[n+m:]
-		plain = plain[length:]
+		details, plain, written = details[n+m:], plain[length:], 0
+		if Detail(detail).Nanos() == 0 {
+			continue
+		}
+		if fraction, has := bytes.CutPrefix(bytes.TrimLeft(plain, "-0123456789"), []byte(".")); has {
+			ms, _ := strconv.ParseInt(viewString(plain[:len(plain)-len(fraction)-1]), 10, 64)
+			if plain[0] == '-' {
+				ms--
+			}
+			from := len(dst)
+			dst = strconv.AppendInt(dst, ms, 10)
+			plain, written = bytes.TrimLeft(fraction, "0123456789"), uint64(len(dst)-from)
+		}
 	}
 }
 
+// AppendFractions appends a result of AppendDetailed as plain JSON, in which times have the fraction of
+// Value.WithFraction.
+func AppendFractions(dst, text []byte) []byte { return appendResolved(dst, text, false, true) }
+
 // AppendNamingFloats is like AppendJSON, but writes "NaN", "Infinity" or "-Infinity" in place of null where a detail
 // has such a float.
-func AppendNamingFloats(dst []byte, v Value) []byte { return appendResolved(dst, v, false) }
+func AppendNamingFloats(dst []byte, v Value) []byte {
+	return appendResolved(dst, AppendDetailed(nil, v), true, false)
+}
 
 // AppendLossless is like AppendNamingFloats, and also writes times with the fraction of Value.WithFraction.
-func AppendLossless(dst []byte, v Value) []byte { return appendResolved(dst, v, true) }
+func AppendLossless(dst []byte, v Value) []byte {
+	return appendResolved(dst, AppendDetailed(nil, v), true, true)
+}
 
-func appendResolved(dst []byte, v Value, fractions bool) []byte {
+func appendResolved(dst, text []byte, names, fractions bool) []byte {
 	var first Detail // of the value with which the next part begins
-	for part, d := range detailedParts(AppendDetailed(nil, v)) {
-		if rest, isNull := bytes.CutPrefix(part, []byte("null")); isNull && first.FloatName() != "" {
+	for part, d := range detailedParts(text) {
+		if rest, isNull := bytes.CutPrefix(part, []byte("null")); isNull && names && first.FloatName() != "" {
 			dst, part = AppendJSONString(dst, first.FloatName()), rest
 		} else if fractions && first.Nanos() != 0 {
 			rest = bytes.TrimLeft(part, "-0123456789")
-			if ms, ok := ParseNumber(viewString(part[:len(part)-len(rest)])); ok {
-				dst, part = AppendJSON(dst, ms.WithDetail(first).WithFraction()), rest
+			if ms, ok := ParseNumber(viewString(part[:len(part)-len(rest)])); ok && ms.Kind == Int {
+				dst, part = appendFraction(dst, ms.Int(), first.Nanos()), rest
 			}
 		}
 		dst, first = append(dst, part...), d
@@ -167,4 +189,38 @@ func (d Detail) WithMicros(text []byte) []byte {
 	fraction := []byte{'.', '0', '0', '0', '0' + byte(micros/100), '0' + byte(micros/10%10), '0' + byte(micros%10)}
 	copy(fraction[:4], text[point:len(text)-len(rest)])
 	return slices.Concat(text[:point], fraction, rest)
+}
+
+// WholeTimes reverses AppendFractions for a value of type t. Without details, it cuts the times to milliseconds.
+func (t *Type) WholeTimes(v Value, details bool) Value {
+	switch {
+	case v.Kind == Object || v.Kind == Array:
+		if strings.Contains(v.Str, ".") {
+			v.Str = viewString(t.appendWholeTimes(make([]byte, 0, len(v.Str)), viewBytes(v.Str), details))
+		}
+	case v.Kind != Float && v.Kind != Decimal || !t.IsFineTime() || t.Kinds.Values() != Kinds(Int):
+	case details:
+		return v.WithoutFraction()
+	default:
+		return v.WithoutFraction().WithoutDetail()
+	}
+	return v
+}
+
+func (t *Type) appendWholeTimes(dst, text []byte, details bool) []byte {
+	copied := 0
+	eachPartAt(text, func(name []byte, from, to int) {
+		if bytes.IndexByte(text[from:to], '.') < 0 || text[from] == '"' {
+			return
+		}
+		if part, err := t.At(NewPath(Step{Member: string(name), IsIndex: text[0] == '['})); err == nil {
+			v, _ := valueAt(text, from)
+			if whole := part.WholeTimes(v, details); whole.Kind == Int {
+				dst, copied = AppendDetailed(append(dst, text[copied:from]...), whole), to
+			} else if whole.Kind == Object || whole.Kind == Array {
+				dst, copied = append(append(dst, text[copied:from]...), whole.Str...), to
+			}
+		}
+	})
+	return append(dst, text[copied:]...)
 }

@@ -27,6 +27,8 @@ type FormatSpec struct {
 	OmitExtensions bool
 	// UnpackAny adds the fields of the packed message to each google.protobuf.Any.
 	UnpackAny bool
+	// UniformMessages gives whole Protobuf messages that are equal the same members, whichever version wrote them.
+	UniformMessages bool
 	// Written is the text of the Avro schema with which records without framing were written, such as the schema of a
 	// file; "" = Schema.
 	Written string

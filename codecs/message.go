@@ -37,3 +37,6 @@ type ProtobufFacts struct {
 
 // PackedAny is the Type.Name of a google.protobuf.Any that would have more members with FormatSpec.UnpackAny.
 const PackedAny = "google.protobuf.Any"
+
+// IsMessage reports whether t is the type of a Protobuf message whose values are objects with its fields.
+func (t *Type) IsMessage() bool { return t.NullIsAbsent && t.Fields != nil }

@@ -39,8 +39,11 @@ type Project struct {
 	hashes   *RowHashes    // see OnlyChanged; nil: write all rows
 	first    bool          // see WithdrawFirst
 	mark     int           // see RewriteUnmarked; -1: none
-	details  bool          // see KeepDetails
 	stamping *Stamping     // see Stamp; nil: the rows have no times
+
+	details       bool        // the texts have details until they are emitted
+	detailsHeader bool        // see KeepDetails
+	cutsTimes     func() bool // see WriteFractions; nil: always
 
 	// The rest is for batches that come through an exchange.
 	workers dataflow.Workers
@@ -148,7 +151,7 @@ func (p *Project) emit(o *projection, out dataflow.Emitter) error {
 		o.withdrawFirst()
 	}
 	if p.details {
-		o.splitDetails()
+		o.splitDetails(p)
 	}
 	return out.Emit(&o.out)
 }
@@ -270,7 +273,7 @@ func (o *projection) appendWhole(p *Project, b *dataflow.Batch, row int) error {
 	err := o.appendRow(p, b, row)
 	text := o.text[from:]
 	if len(text) > MaxRowBytes && p.details && err == nil {
-		text, err = checkDetails(text)
+		text, err = p.checkDetails(text)
 	}
 	switch {
 	case err != nil:
@@ -292,7 +295,7 @@ func (o *projection) appendWithdrawn(p *Project, b *dataflow.Batch, row int) err
 			return err
 		}
 		record := codecs.ObjectValue(string(o.text[from:]))
-		o.text = codecs.AppendJSONWith(o.text[:from], record, WithdrawnMember, codecs.BoolValue(true))
+		o.text = p.appendValueWith(o.text[:from], record, WithdrawnMember, codecs.BoolValue(true))
 		return nil
 	}
 	for i := range p.members {

@@ -45,6 +45,9 @@ func formsOfUnchanged() (forms []string, traces [][]byte) {
 	}
 }
 
+// NamesUnchanged reports whether a text of a query has the placeholder.
+func NamesUnchanged(text string) bool { return strings.Contains(text, unchangedText) }
+
 // MayHaveUnchanged is a quick test of an encoded record. If it is false, the record has no placeholder.
 func MayHaveUnchanged(record []byte) bool {
 	return slices.ContainsFunc(unchangedTraces[:], func(trace []byte) bool { return bytes.Contains(record, trace) })

@@ -53,7 +53,7 @@ type keyDecoder struct {
 	// unpinned means that a schema has become a key schema of the topic since its subjects were pinned, and
 	// namedBySubject that the names of some keys depend on that.
 	unpinned, namedBySubject bool
-	keySchemas               int // the number of those in origins that are meant for the keys of the topic
+	keySchemas               []uint32 // those in origins that are meant for the keys of the topic
 	// firstFields has the sorted field names of the first version of "{topic}-key" that a key has had.
 	firstFields []string
 	mixesFields bool
@@ -163,7 +163,7 @@ func (d *keyDecoder) originOf(s *registry.Schema) (keyOrigin, error) {
 		pinned = d.pinned.originOf(s)
 	}
 	if max(pinned, present) > otherKey {
-		d.keySchemas++
+		d.keySchemas = append(d.keySchemas, uint32(s.ID))
 	}
 	if pinned == ownKey || present == ownKey {
 		d.noteVersion(s)
@@ -178,7 +178,12 @@ func (d *keyDecoder) originOf(s *registry.Schema) (keyOrigin, error) {
 }
 
 // Outdated implements recordkey.Decoder. The keys of a single schema have distinct names in any case.
-func (d *keyDecoder) Outdated() bool { return d.namedBySubject && d.keySchemas > 1 }
+func (d *keyDecoder) Outdated() bool { return d.namedBySubject && len(d.keySchemas) > 1 }
+
+// Schemas implements recordkey.Decoder.
+func (d *keyDecoder) Schemas() recordkey.Schemas {
+	return recordkey.Schemas{IDs: d.keySchemas, Binary: d.namedBySubject}
+}
 
 // Decode implements recordkey.Decoder.
 func (d *keyDecoder) Decode(key []byte) (v codecs.Value, ambiguous bool) {

@@ -69,6 +69,9 @@ func (m *messages) newWriter(t *protocodec.Message) *writer {
 	}
 	if version != nil {
 		t = d.format.withOwnNames(t, int(m.id), version)
+		if d.format.uniformMessages {
+			t = t.Uniform(version)
+		}
 	}
 	row := t.Type()
 	misfits := reader.misfits(row, d.format.widerNumbers, d.paths)

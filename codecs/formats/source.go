@@ -48,7 +48,7 @@ func (l *Library) source(ctx context.Context, spec codecs.FormatSpec, translated
 	f := &format{library: l, topic: spec.Topic, exact: spec.Exact, details: spec.Details, translated: translated}
 	f.filters = spec.Message != ""
 	f.omitsExtensions = spec.OmitExtensions
-	f.unpacksAny = spec.UnpackAny
+	f.unpacksAny, f.uniformMessages = spec.UnpackAny, spec.UniformMessages
 	f.widerNumbers = spec.WiderNumbers
 	f.readsJSON = spec.Name == "" && spec.Written == "" && !spec.Keys
 	f.encodesJSON = spec.EncodeJSON && !spec.Exact
@@ -142,6 +142,7 @@ type format struct {
 	unconfirmed     bool // see codecs.ProtobufFacts
 	omitsExtensions bool // see codecs.FormatSpec
 	unpacksAny      bool
+	uniformMessages bool
 	widerNumbers    bool
 	translated      bool // see Library.TranslatedSource
 	readsJSON       bool // an unframed record that is a valid JSON object is read as JSON, whatever the schema is

@@ -40,6 +40,8 @@ type message struct {
 	// needs is true if the type, or a type inside it, has required fields.
 	needs bool
 	any   *anyTypes // nil unless the type is google.protobuf.Any
+	// lacked has further members for the text of each message, each after a comma. See Message.Uniform.
+	lacked []byte
 
 	// These are for the encoder.
 	crossed  bool        // the JSON name of a field is the name of another
@@ -70,6 +72,7 @@ type field struct {
 	text     []byte        // absent as JSON text; nil if unset fields are left out
 
 	extension bool
+	sparse    bool // the text of a message leaves it out if it equals text, see Message.Uniform
 }
 
 // enum describes an enum type. If a number has several names, the first one is used.

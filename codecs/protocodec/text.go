@@ -1,6 +1,9 @@
 package protocodec
 
-import "fmt"
+import (
+	"bytes"
+	"fmt"
+)
 
 // messageText appends a message as JSON text. pieces is the first piece of the message.
 func (m *machine) messageText(t *message, pieces int32) {
@@ -24,14 +27,24 @@ func (m *machine) messageText(t *message, pieces int32) {
 	for place := 0; place < len(t.fields) && !m.full(); place++ {
 		f := &t.fields[place]
 		h := m.heads[base+place]
-		if h.first < 0 && f.text == nil {
+		if h.first < 0 && (f.text == nil || f.sparse) {
 			continue
 		}
-		if len(m.arena) > open {
+		member := len(m.arena)
+		if member > open {
 			m.arena = append(m.arena, ',')
 		}
 		m.arena = append(m.arena, f.key...)
+		value := len(m.arena)
 		m.fieldText(f, h)
+		if f.sparse && bytes.Equal(m.arena[value:], f.text) {
+			m.arena = m.arena[:member]
+		}
+	}
+	if len(m.arena) > open {
+		m.arena = append(m.arena, t.lacked...)
+	} else if t.lacked != nil {
+		m.arena = append(m.arena, t.lacked[len(","):]...)
 	}
 	if t.unpacks() && !m.full() {
 		m.contentText(t, base)

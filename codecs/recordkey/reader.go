@@ -41,12 +41,15 @@ type Decoder interface {
 	// MixesFields reports whether the keys so far have versions of their schema with different fields. One entity then
 	// has several names.
 	MixesFields() bool
+	// Schemas returns those of the keys so far.
+	Schemas() Schemas
 }
 
 // Reader reads keys of any format. It is not safe for concurrent use, and neither are the keys that it returns.
 type Reader struct {
 	decoder Decoder // nil = all keys are text
 	values  []codecs.Value
+	shared  Schemas // that Share has given to the decoder
 }
 
 // NewReader returns a Reader for a format, which may be nil.

@@ -35,6 +35,7 @@ type Records struct {
 	// result is the same decoder if it has to be prepared.
 	Rows, Envelopes func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder)
 	KeyFormat       recordkey.Format // nil = there are no schemas
+	KeySchemas      *recordkey.Seen  // may be nil
 }
 
 // kind is what a record does to a table.
@@ -79,7 +80,11 @@ func newReader(of *Records) *reader {
 
 // begin is called before the records of a batch are read.
 func (r *reader) begin(b *dataflow.Batch) error {
-	r.err = r.keys.Prepare(r.stopped, b.RecordKeys)
+	for again := true; again; again = again && r.err == nil {
+		if r.err = r.keys.Prepare(r.stopped, b.RecordKeys); r.err == nil {
+			again, r.err = r.keys.Share(r.stopped, r.KeySchemas)
+		}
+	}
 	return r.err
 }
 

@@ -32,6 +32,7 @@ type flow struct {
 	options *Options
 	topics  bus.Topics
 	values  Values
+	writers Writers // may be nil
 	clock   bus.Clock
 	account *statebudget.Account
 	lease   *admission.Lease // only the job's goroutine uses it
@@ -52,7 +53,8 @@ type flow struct {
 	branches bool    // several stages of the plan read the same rows
 	stateful bool    // an operator keeps state
 
-	temporal []*joins.Join // the joins with a table
+	temporal     []*joins.Join // the joins with a table
+	silentTopics [][]string    // for each of built.Silences, the topics whose outages it excuses
 }
 
 // setOperators installs newly built operators and creates the worker pool that runs them. The operators stop when ctx
@@ -126,24 +128,42 @@ func (f *flow) newOutputBuffer(of *dataflow.Graph) epochoutput.Buffer {
 	}, of)
 }
 
+// findSilentTopics sets silentTopics.
+func (f *flow) findSilentTopics(ctx context.Context) error {
+	f.silentTopics = nil
+	for _, s := range f.built.Silences {
+		topics, err := plan.AppendedTopics(s.Sources, func(w *spec.Writer) ([]string, error) {
+			if f.writers == nil {
+				return nil, nil
+			}
+			return f.writers.AppendedTopics(ctx, w)
+		})
+		if err != nil {
+			return fmt.Errorf("look for the topics of the queries that it reads: %w", err)
+		}
+		f.silentTopics = append(f.silentTopics, topics)
+	}
+	return nil
+}
+
 // excuseOutages gives the patterns that wait for silence the outages of their topics. These are final up to a watermark
 // that has been computed before the call.
 func (f *flow) excuseOutages() error {
-	for _, s := range f.built.Silences {
+	for i, names := range f.silentTopics {
 		var outages []bus.Gaps
-		for _, r := range f.sources.Readers {
-			if !slices.Contains(s.Sources, r.Input) {
-				continue
-			}
-			gaps, err := f.topics.Gaps(r.Topic, r.Partition)
-			if err != nil {
-				return fmt.Errorf("ask for the outages of %s: %w", r, err)
-			}
-			if len(gaps) > 0 && !slices.ContainsFunc(outages, func(g bus.Gaps) bool { return slices.Equal(g, gaps) }) {
-				outages = append(outages, gaps)
+		for _, name := range names {
+			topic, _ := f.topics.Topic(name)
+			for p := range topic.Partitions {
+				gaps, err := f.topics.Gaps(name, p)
+				if err != nil {
+					return fmt.Errorf("ask for the outages of %s/%d: %w", name, p, err)
+				}
+				if len(gaps) > 0 && !slices.ContainsFunc(outages, func(g bus.Gaps) bool { return slices.Equal(g, gaps) }) {
+					outages = append(outages, gaps)
+				}
 			}
 		}
-		s.SetOutages(outages)
+		f.built.Silences[i].SetOutages(outages)
 	}
 	return nil
 }

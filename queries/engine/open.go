@@ -81,6 +81,12 @@ func (j *Job) build(ctx context.Context) error {
 	built.Hashes.Job = j.store.Saved.Generation
 	j.workers.readAhead = newReadAhead(ctx, &j.flow, &j.state.Keyed)
 	j.flow.setOperators(ctx, &built, j.workers.readAhead)
+	if err := j.flow.findSilentTopics(ctx); err != nil {
+		return err
+	}
+	for i, seen := range built.KeySchemas {
+		seen.Add(saved.Sources[i].KeySchemas)
+	}
 	j.state.Open(&built, j.flow.crew, j.options.forState(j.plan))
 	j.flow.setSources(&built, saved, j.claimer.deletions, j.feeds)
 	j.catchUp.SetReaders(j.flow.sources.Readers)

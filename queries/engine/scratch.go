@@ -147,10 +147,15 @@ func (s *scratch) LogTimes(context.Context, string, int64) ([]bus.PartitionTime,
 	return []bus.PartitionTime{{LogMs: s.clock.Now().UnixMilli()}}, nil
 }
 
-// OffsetAtTime implements bus.Topics. It is a stub, because scratch runs never start at a timestamp.
-func (s *scratch) OffsetAtTime(topic string, p int32, _ int64) (log.Offset, error) {
-	at, err := s.Partition(topic, p)
-	return at.First, err
+// OffsetAtTime implements bus.Topics, if the topics of the run do.
+func (s *scratch) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error) {
+	index, ok := s.TopicReader.(interface {
+		OffsetAtTime(string, int32, int64) (log.Offset, error)
+	})
+	if !ok {
+		return 0, errors.ErrUnsupported
+	}
+	return index.OffsetAtTime(topic, p, ms)
 }
 
 // Lag implements bus.Topics. It counts offsets, because only the status of a stored query needs an exact number.

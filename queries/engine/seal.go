@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"leat/codecs/recordkey"
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/internal/cuts"
@@ -105,6 +106,7 @@ func (s *sealer) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	waits, _ := s.flow.plan.Waits()
 	for i := range next.Sources {
 		next.Sources[i].LogTime = waits && s.flow.plan.Sources[i].FollowsLogTime()
+		next.Sources[i].KeySchemas = s.flow.built.KeySchemas[i].Add(recordkey.Schemas{})
 	}
 	s.alignment.rounds.Describe(&next)
 	if r := next.Rows; r.In != r.Used+r.Filtered+r.Late+r.DeadLettered {

@@ -37,7 +37,7 @@ func (j *Job) connectData(c *Config) {
 	account := statebudget.NewAccount(c.Plan.Name, c.Budget, c.Yields, meter)
 	j.flow = flow{
 		plan: c.Plan, options: &j.options, topics: c.Topics, values: c.Values, clock: c.Clock, account: account,
-		transient: c.Transient, strictness: c.Strictness,
+		transient: c.Transient, strictness: c.Strictness, writers: c.Writers,
 	}
 	j.outage = outage{flow: &j.flow}
 	j.store = epochstore.New(epochstore.Config{

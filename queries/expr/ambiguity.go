@@ -15,6 +15,8 @@ type Ambiguity struct {
 	Meaning string // what it is: "a string"
 	// Arithmetic means that Text is a difference or a quotient without spaces.
 	Arithmetic bool
+	// Certain means that Text is a string that is compared with another literal.
+	Certain bool
 	// Hidden means that Text is a name that the query defines, so no expression in its place can read the field.
 	Hidden bool
 	// Constant means that Text is a field, but that a string without quotes may be meant.
@@ -84,12 +86,15 @@ func ambiguousNames(text string) (found []Ambiguity) {
 			if t.text[0] != '`' && !left {
 				continue
 			}
+			certain := left && !next.is("is", "in") && i+3 < len(tokens) &&
+				(tokens[i+2].kind == tokenText || tokens[i+2].kind == tokenNumber) &&
+				(tokens[i+3].kind == tokenEnd || tokens[i+3].is("and", "or", "&&", "||", ")", "?"))
 			name := strings.Trim(t.text, t.text[:1])
 			if path, err := codecs.ParsePath(name); err == nil {
-				found = append(found, Ambiguity{Field: path, Text: t.text, Meaning: "a string"})
+				found = append(found, Ambiguity{Field: path, Text: t.text, Meaning: "a string", Certain: certain})
 			} else if name != "" && len(name) < codecs.MaxPathBytes {
 				found = append(found, Ambiguity{Field: codecs.MemberPath(name), Text: t.text,
-					Meaning: "a string"})
+					Meaning: "a string", Certain: certain})
 			}
 		}
 	}

@@ -88,7 +88,8 @@ func (w *walker) call(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 // prepare converts a call of a function that takes literals.
 func (w *walker) prepare(n ast.Node, args []ast.Node, e *Expr, prepare functions.Prepare) *Expr {
 	call := functions.Call{Args: make([]codecs.Value, len(args)), Rules: w.scope.Zones(),
-		Warn: func(text string) { e.warnings = append(e.warnings, text) }}
+		Warn:   func(text string) { e.warnings = append(e.warnings, text) },
+		Refuse: func(text string) { e.mistakes = append(e.mistakes, text) }}
 	for i, a := range e.args {
 		switch takes := e.call.Arg(i); {
 		case takes.Literal == "":

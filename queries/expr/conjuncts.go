@@ -65,3 +65,18 @@ func (e *Expr) NotFalse() dataflow.Expr {
 		return codecs.BoolValue(err != nil || t != no), nil
 	})
 }
+
+// Compared returns the operands of each ==, != and in within e, which may be nil. uniq compares its array with itself.
+func (e *Expr) Compared() (pairs [][2]*Expr) {
+	if e == nil {
+		return nil
+	}
+	e.visit(func(part *Expr) {
+		if part.op == opEq || part.op == opNe || part.op == opWithin {
+			pairs = append(pairs, [2]*Expr{part.args[0], part.args[1]})
+		} else if part.call != nil && part.call.Name == "uniq" {
+			pairs = append(pairs, [2]*Expr{part.args[0], part.args[0]})
+		}
+	})
+	return pairs
+}

@@ -415,8 +415,8 @@ func (e *Expr) bindSummands() (err error) {
 		case at < 0, isLiteral && operands[at].table == nil:
 			e.args[i] = x.milliseconds()
 			if length, _ := intervals.Read(x.value); isLiteral && length.Months != 0 {
-				e.warnings = append(e.warnings, "a month in "+x.String()+" counts as 30 days, because the time is not "+
-					"one from the table of a source")
+				e.mistakes = append(e.mistakes, "a month in "+x.String()+" counts as 30 days, because the time is not "+
+					`one from the table of a source: write days, as in duration("30d"), or use SQL for calendar months`)
 			}
 		case isLiteral, x.ofTable() && (x.isInterval() || x.logical == codecs.LogicalTime):
 			shifted := &Expr{op: opAdd, args: []*Expr{e.args[at], x.Expr}}

@@ -255,7 +255,12 @@ func (e *Expr) bindComparison() {
 	for i, x := range operands {
 		switch other := operands[1-i]; {
 		case x.ofTable() && other.isTextLiteral() && x.hasDate() && yearOrMonth.MatchString(other.value.Str):
-			e.warnings = append(e.warnings, other.String()+" is not "+x.example()+", so the texts are compared")
+			if op := [2]opcode{e.op, mirrored(e.op)}[i]; op == opGe || op == opLt {
+				e.warnings = append(e.warnings, other.String()+" is not "+x.example()+", so the texts are compared")
+			} else {
+				e.mistakes = append(e.mistakes, fmt.Sprintf("%s is less than each of its days: write string(%s) startsWith "+
+					"%[1]s, or compare with %[3]s", other.Expr, x.Expr, x.example()))
+			}
 		case x.ofTable() && other.isTextLiteral() && other.value.Str != "":
 			e.mistakes = append(e.mistakes,
 				fmt.Sprintf("%s is not %s; to compare texts, write string(%s)", other.Expr, x.example(), x.Expr))

@@ -29,7 +29,7 @@ func (n Names) bindSources(ctx context.Context, q *Query) *sourcebind.Binding {
 		Topics: n.Topics, Formats: n.Formats, Records: n.Records, History: n.History, Tables: n.Tables,
 		PresentRows: n.PresentRows, Pins: n.Pins, SchemasOf: n.SchemasOf, PresentTypes: n.PresentTypes,
 		Existing: n.Existing, PlainProtobuf: n.PlainProtobuf, KeySchemas: n.KeySchemas, KeySubjects: n.KeySubjects,
-		Details: sinkbind.DetailUse(n.SinkKinds, q, n.Details), UnpackAny: n.unpacksAny,
+		Details: sinkbind.DetailUse(n.SinkKinds, q, n.Details), UnpackAny: n.unpacksAny, UniformMessages: n.uniformMessages,
 		NamedFields:    sync.OnceValue(func() map[string][]codecs.Path { return n.namedFields(ctx, q) }),
 		DescribesTable: n.describesTable, Request: n.request, AllVersions: n.AllVersions, Added: n.Places.isAdded,
 	}, q)

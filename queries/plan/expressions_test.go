@@ -101,7 +101,7 @@ func TestAlwaysFalseComparisons(t *testing.T) {
 func TestSuspiciousTimeFormats(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		`format_time(t, "YYYY-MM-dd")`: "the year is yyyy", `format_time(t, "[HH]")`: "are not written",
+		`format_time(t, "[HH]")`:        "are not written",
 		`parse_time(s, "MMM d", "UTC")`: "has no year", `parse_time(s, "HH", "Asia/Tokyo")`: "since midnight",
 	} {
 		warnings, problems := compileAt(t, "/select/x", text)

@@ -1,53 +1,134 @@
 package plan
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
-	"strings"
 
 	"leat/codecs"
+	"leat/operators/aggregates"
+	"leat/queries/expr"
 	"leat/queries/plan/internal/sourcebind"
 	"leat/queries/relation"
-	"leat/queries/spec"
 )
 
-// messageKeyWarnings warns about the group keys that have a whole Protobuf message. A message has the fields of the
-// version that wrote it, including their zero values, so a new field splits each group in two.
-func messageKeyWarnings(p *Plan, b *sourcebind.Binding) (warnings spec.Warnings) {
-	hasMessage := func(t *codecs.Type) bool { return t.Contains(p.isSourceMessage) }
-	for _, key := range groupKeys(b, hasMessage) {
-		warnings = append(warnings, fmt.Sprintf("the group key %q has a whole Protobuf message, so its groups split when a "+
-			"version of the schema adds or removes a field of that message; group by its fields instead", key))
+// comparedMessages returns the pairs of types with whole Protobuf messages whose values a query tests for equality. A
+// key is compared with itself.
+func comparedMessages(b *sourcebind.Binding) (pairs [][2]*codecs.Type) {
+	if !b.ReadsProtobuf() {
+		return nil
 	}
-	return warnings
-}
-
-// isSourceMessage reports whether t is a message in a Protobuf source. The copies of a type share its fields.
-func (p *Plan) isSourceMessage(t *codecs.Type) bool {
-	isSame := func(other *codecs.Type) bool { return len(other.Fields) > 0 && &other.Fields[0] == &t.Fields[0] }
-	return len(t.Fields) > 0 && slices.ContainsFunc(p.Sources, func(s Source) bool {
-		if s.Format == nil || s.Writer != nil || s.Debezium || !strings.HasPrefix(s.FormatText(), codecs.FormatProtobuf) {
-			return false
+	note := func(x, y *codecs.Type) {
+		if x.Contains((*codecs.Type).IsMessage) && y.Contains((*codecs.Type).IsMessage) {
+			pairs = append(pairs, [2]*codecs.Type{x, y})
 		}
-		row, err := s.Format.TypeAt(codecs.Path{})
-		return err == nil && row.Contains(isSame)
-	})
-}
-
-// groupKeys returns the texts of the group keys with a wanted type.
-func groupKeys(b *sourcebind.Binding, wanted func(*codecs.Type) bool) (keys []string) {
+	}
 	if b.Query.Statement != nil {
-		return b.Query.Statement.Query.GroupedValues(b.SchemaType, wanted)
+		b.Query.Statement.Query.ComparedValues(b.SchemaType, note)
+		return pairs
 	}
 	for _, stage := range b.Query.Tree() {
-		for _, n := range stage.Chain() {
-			op, _ := n.Op.(relation.Aggregate)
-			for _, k := range op.Keys {
-				if wanted(k.Expr.Tree.Type()) {
-					keys = append(keys, k.Expr.Tree.String())
+		for _, n := range nodesOf(stage) {
+			for _, pair := range comparedBy(n) {
+				if pair[0] != nil && pair[1] != nil {
+					note(pair[0].Type(), pair[1].Type())
 				}
 			}
 		}
 	}
-	return keys
+	return pairs
+}
+
+// comparedBy returns the expressions, which may be nil, whose values a node of a spec tests for equality.
+func comparedBy(n *relation.Node) (pairs [][2]*expr.Expr) {
+	keys := keysOf(n)
+	_, others, outputs := expressionsOf(n)
+	switch op := n.Op.(type) {
+	case relation.Scan, relation.Latest:
+		for _, c := range n.Key {
+			keys = append(keys, n.KeyValue(c))
+		}
+	case relation.TopN:
+		for _, c := range op.Per {
+			if e, err := n.Value(c.Path); err == nil {
+				keys = append(keys, e)
+			}
+		}
+	case relation.Join:
+		for _, on := range op.On {
+			pairs = append(pairs, [2]*expr.Expr{on[0].Expr.Tree, on[1].Expr.Tree})
+		}
+	case relation.Pattern:
+		for _, step := range op.Steps {
+			others = append(others, step.When)
+		}
+	case relation.Aggregate:
+		for _, c := range op.Calls {
+			if fn := aggregates.Named(c.Function.Fn); fn != nil && fn.Groups {
+				keys = append(keys, relation.Expr{Tree: c.Function.Arg})
+			}
+		}
+	}
+	for _, key := range keys {
+		pairs = append(pairs, [2]*expr.Expr{key.Tree, key.Tree})
+	}
+	for _, e := range slices.Concat(keys, others, exprsOf(outputs)) {
+		pairs = append(pairs, e.Tree.Compared()...)
+	}
+	return pairs
+}
+
+// keysOf returns the values by which a node divides its rows.
+func keysOf(n *relation.Node) []relation.Expr {
+	switch op := n.Op.(type) {
+	case relation.Aggregate:
+		return exprsOf(op.Keys)
+	case relation.Distinct:
+		return exprsOf(op.By)
+	case relation.Lag:
+		return exprsOf(op.By)
+	case relation.Pattern:
+		return exprsOf(op.By)
+	case relation.Over:
+		return slices.Clone(op.Partition)
+	}
+	return nil
+}
+
+func exprsOf(outputs []relation.Output) (list []relation.Expr) {
+	for _, o := range outputs {
+		list = append(list, o.Expr)
+	}
+	return list
+}
+
+// refuseUnlikeMessages reports a comparison of messages that are never equal, because the schema of one side gives them
+// a member that the other lacks.
+func refuseUnlikeMessages(b *sourcebind.Binding) {
+	for _, pair := range comparedMessages(b) {
+		if name := cmp.Or(unsharedDefault(pair[0], pair[1]), unsharedDefault(pair[1], pair[0])); name != "" {
+			b.Invalid(cmp.Or(b.Query.SQL, b.Query.At), "whole Protobuf messages are compared, but the schema of only one "+
+				"side has the field %q: compare their fields one by one", name)
+			return
+		}
+	}
+}
+
+// unsharedDefault returns the name of a field with a default that is somewhere in t, and nowhere in other, or "".
+func unsharedDefault(t, other *codecs.Type) (name string) {
+	shared := map[string]bool{}
+	other.Contains(func(part *codecs.Type) bool {
+		for _, f := range part.Fields {
+			shared[f.Name] = true
+		}
+		return false
+	})
+	t.Contains(func(part *codecs.Type) bool {
+		for _, f := range part.Fields {
+			if f.Default != "" && !shared[f.Name] && !f.Type.Kinds.Has(codecs.Missing) {
+				name = f.Name
+			}
+		}
+		return name != ""
+	})
+	return name
 }

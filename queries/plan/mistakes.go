@@ -19,6 +19,9 @@ import (
 
 // mistakes returns those that need no records.
 func (p *Plan) mistakes() (all []spec.Mistake) {
+	if p.query.SQL == nil { // the options of a table may have been declared long ago
+		all = slices.Clone(p.query.Seconds)
+	}
 	for _, stage := range p.query.All {
 		all = append(all, stage.Mistakes...)
 	}

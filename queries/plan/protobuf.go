@@ -39,9 +39,22 @@ func (n Names) CompileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.
 		"the sink has no place for them"), nil
 }
 
-// bindProtobuf is like bind, but unpacks every Any if the query reads inside one. It does not unpack them for other
-// queries, because that changes the value of the whole Any.
+// bindProtobuf is like bindAny, but makes whole messages uniform if the query compares them. Other queries pass them on
+// as they were written.
 func (n Names) bindProtobuf(ctx context.Context, q *Query) bound {
+	b := n.bindAny(ctx, q)
+	if b.Found() > 0 || q.Flawed || comparedMessages(b.Binding) == nil {
+		return b
+	}
+	n.unpacksAny, n.uniformMessages = b.UnpackAny, true
+	b = n.bind(ctx, q)
+	refuseUnlikeMessages(b.Binding)
+	return b
+}
+
+// bindAny is like bind, but unpacks every Any if the query reads inside one. It does not unpack them for other
+// queries, because that changes the value of the whole Any.
+func (n Names) bindAny(ctx context.Context, q *Query) bound {
 	b := n.bind(ctx, q)
 	if n.PlainProtobuf {
 		return b

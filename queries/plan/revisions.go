@@ -35,7 +35,7 @@ var revisions = [...][]fix{
 	SafeDefaults: {
 		{affects: masksUnnestedArrays},
 		{affects: inheritsZone, conflict: `its windows were days in UTC, which it keeps if it names that time zone`},
-		{affects: declaresKeyWithMicroseconds, conflict: CutTimes}, // see also Names.HasKeysWithMicroseconds
+		{affects: declaresKeyWithMicroseconds, conflict: CutTimes}, // see also SchemaFixes
 		{affects: emitsChangesByDefault},
 		{affects: storesOrderOfTimeTexts},
 		{affects: comparesCollatedTexts},
@@ -95,42 +95,35 @@ func declaresKeyWithMicroseconds(q *Query) bool {
 	return q.Statement != nil && slices.ContainsFunc(q.Statement.Tables.Found(), hasMicrosecondsInKey)
 }
 
-// HasKeysWithMicroseconds is the fix of revision 2 that depends on schemas: it reports whether q groups, joins or
-// identifies rows by a time with microseconds. known is false if the schemas cannot be read.
-func (n Names) HasKeysWithMicroseconds(ctx context.Context, q *Query) (has, known bool) {
+// SchemaFixes says which of the fixes of revision 2 that depend on schemas affect a query.
+type SchemaFixes struct {
+	FineKeys bool // it groups, joins or identifies rows by a time with microseconds
+	Messages bool // it compares whole Protobuf messages
+}
+
+// SchemaFixes returns those for q. known is false if the schemas cannot be read.
+func (n Names) SchemaFixes(ctx context.Context, q *Query) (f SchemaFixes, known bool) {
 	b := n.bindSources(ctx, q)
 	if len(b.Problems()) > 0 {
-		return false, false
+		return f, false
 	}
+	f.Messages = comparedMessages(b) != nil
 	if s := b.Query.Statement; s != nil {
 		isFine := func(t *codecs.Type) bool { return t.IsFineTime() && t.WellKnown != codecs.ProtoDuration }
-		return s.GroupedValues(b.SchemaType, isFine) != nil || s.JoinsBy(b.SchemaType, isFine), true
+		f.FineKeys = s.GroupedValues(b.SchemaType, isFine) != nil || s.JoinsBy(b.SchemaType, isFine)
+	} else {
+		f.FineKeys = slices.ContainsFunc(b.Query.Tree(), hasFineKeys)
 	}
-	return slices.ContainsFunc(b.Query.Tree(), hasFineKeys), true
+	return f, true
 }
 
 // hasFineKeys reports whether a node of a spec, or one below it in its stage, has a key with microseconds.
 func hasFineKeys(n *relation.Node) bool {
 	isFine := func(e relation.Expr) bool { return e.Tree.HasMicroseconds() }
-	var keys []relation.Output
-	has := hasFineTableKey(n)
-	switch op := n.Op.(type) {
-	case relation.Aggregate:
-		keys = op.Keys
-	case relation.Distinct:
-		keys = op.By
-	case relation.Lag:
-		keys = op.By
-	case relation.Pattern:
-		keys = op.By
-	case relation.Over:
-		has = slices.ContainsFunc(op.Partition, isFine)
-	case relation.Join:
-		areFine := func(on [2]relation.Output) bool { return isFine(on[0].Expr) && isFine(on[1].Expr) }
-		has = slices.ContainsFunc(op.On, areFine)
-	}
+	areFine := func(on [2]relation.Output) bool { return isFine(on[0].Expr) && isFine(on[1].Expr) }
 	inStage := func(in *relation.Node) bool { return !isOp[relation.Stage](in) && hasFineKeys(in) }
-	return has || slices.ContainsFunc(keys, func(o relation.Output) bool { return isFine(o.Expr) }) ||
+	join, _ := n.Op.(relation.Join)
+	return hasFineTableKey(n) || slices.ContainsFunc(join.On, areFine) || slices.ContainsFunc(keysOf(n), isFine) ||
 		slices.ContainsFunc(n.Inputs, inStage)
 }
 

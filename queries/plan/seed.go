@@ -123,7 +123,7 @@ func (p *Plan) decoding(source int, paths []codecs.Path) string {
 		format += s.SQLTable.Signature(paths)
 	}
 	in, number := p.stageOf(source)
-	return fmt.Sprint(format, s.Message, s.Debezium, s.UnpacksAny, in.records(number).Rewritten)
+	return fmt.Sprint(format, s.Message, s.Debezium, s.UnpacksAny, in.names.uniformMessages, in.records(number).Rewritten)
 }
 
 // ReadsConvertedValues reports whether the schema of a source with an envelope has a time or a document in a column

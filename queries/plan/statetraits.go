@@ -58,9 +58,11 @@ func (p *Plan) KeyExpressions() (found []*expr.Expr) {
 }
 
 // nodes returns the nodes of the stage, each before its inputs.
-func (s *stage) nodes() []*relation.Node {
-	nodes := s.rows.Chain()
-	joins, _ := s.rows.Joins()
+func (s *stage) nodes() []*relation.Node { return nodesOf(s.rows) }
+
+func nodesOf(stage *relation.Node) []*relation.Node {
+	nodes := stage.Chain()
+	joins, _ := stage.Joins()
 	for _, j := range joins {
 		nodes = append(nodes, j.Inputs[1].Chain()...)
 	}

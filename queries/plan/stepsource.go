@@ -222,6 +222,7 @@ func (s *sourceStep) buildTopic(b *builder) error {
 	if from.isTable {
 		decode.KeepTombstones(debezium.IsTombstone)
 	}
+	s.buildPlaceholderCheck(b)
 	if from.Static {
 		b.add("event_time", from.timeText(), operators.Backdate{})
 	}

@@ -29,7 +29,6 @@ func (n Names) warnings(ctx context.Context, p *Plan, b bound) spec.Warnings {
 	if text := p.MarkerWarning(); text != "" {
 		warnings = append(warnings, text)
 	}
-	warnings = append(warnings, messageKeyWarnings(p, b.Binding)...)
 	l, precision := n.linter(p), sinkbind.PrecisionWarnings(b.Binding, p.Sinks, p.Row, boundSources(p.Sources))
 	warnings = append(warnings, l.PlanWarnings(ctx, slices.Concat(b.sinks.Warnings, precision))...)
 	if !n.PresentTypes {

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/operators/joins"
 	"leat/queries/relation"
+	"leat/queries/spec"
 )
 
 // waits reports whether rows wait in a step until the watermark has passed them.
@@ -112,17 +113,38 @@ func (s *Source) hasAppendTimes() bool {
 	return meta >= 0 && meta < len(s.Meta) && s.Meta[meta].Of == dataflow.AppendTime && s.Meta[meta].Field < 0
 }
 
-// appendedSources returns the indexes of the sources from which a stage gets append times as event times.
-func (p *Plan) appendedSources(s *stage) (list []int) {
+// AppendedSources returns the sources from which the results may get append times as event times: topics that have
+// them, and other queries.
+func (p *Plan) AppendedSources() []*Source { return p.appendedSources(p.last()) }
+
+func (p *Plan) appendedSources(s *stage) (list []*Source) {
 	for _, from := range s.sources {
-		if from.topic != nil && p.Sources[from.index].appended {
-			list = append(list, from.index)
+		if from.topic != nil && (p.Sources[from.index].appended || from.topic.Writer != nil && !from.topic.Writer.Table) {
+			list = append(list, &p.Sources[from.index])
 		}
 		for _, input := range from.inputs {
-			list = append(list, p.appendedSources(input)...)
+			for _, source := range p.appendedSources(input) {
+				if !slices.Contains(list, source) {
+					list = append(list, source)
+				}
+			}
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(list)))
+	return list
+}
+
+// AppendedTopics returns the topics for a result of AppendedSources. upstream returns those of another query.
+func AppendedTopics(sources []*Source, upstream func(*spec.Writer) ([]string, error)) (topics []string, err error) {
+	for _, s := range sources {
+		more := []string{s.Topic}
+		if s.Writer != nil {
+			if more, err = upstream(s.Writer); err != nil {
+				return nil, err
+			}
+		}
+		topics = append(topics, more...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(topics))), nil
 }
 
 // WatermarkHold returns how far the watermark of the results can be behind that of the sources, in ms.

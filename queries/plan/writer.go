@@ -39,6 +39,7 @@ func (p *Plan) AsWriter() spec.Writer {
 	w.LacksDelay = w.Partitioned && !w.Table && slices.ContainsFunc(p.Sources, func(s Source) bool {
 		return !s.StatesDelay && s.hasOwnTimes()
 	})
+	w.HasFractions = p.writesFractions()
 	if w.Table || w.Grouped {
 		w.Key, w.NullableKey = keyMembersOf(rows.Key), w.Table && rows.NullableKey
 	}

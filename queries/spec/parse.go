@@ -76,7 +76,7 @@ func build(report *Reporter, env Environment, fill func(*parser)) (*Query, Probl
 	for _, stage := range q.AllStages() {
 		stage.Flawed = g.found > 0
 	}
-	q.Warnings = g.warnings
+	q.Warnings, q.Seconds = g.warnings, g.seconds
 	return q, g.Problems()
 }
 
@@ -437,8 +437,10 @@ func (p *Reader) duration(n *Node) int64 {
 		p.Invalid(n, "%s: %v", describe(n), err)
 	}
 	if n.Kind == codecs.Int && looksLikeSeconds(ms) {
-		p.warnings = append(p.warnings,
-			fmt.Sprintf(`%s: %d is in milliseconds; seconds are written "%[2]ds"`, describe(n), ms))
+		text := fmt.Sprintf(`%s: %d is in milliseconds; seconds are written "%[2]ds"`, describe(n), ms)
+		if p.warnings = append(p.warnings, text); ms == 60 || ms >= 1000 {
+			p.seconds = append(p.seconds, Mistake{At: n, Text: fmt.Sprintf(`%s, and milliseconds "%dms"`, text, ms)})
+		}
 	}
 	return ms
 }

@@ -11,6 +11,7 @@ import (
 type Reader struct {
 	*Reporter
 	warnings Warnings
+	seconds  []Mistake // see Query.Seconds
 	// zones has the rules of the time zones read so far, and those from the creation of the query, by which further
 	// zones are read.
 	zones codecs.ZoneRules

@@ -51,9 +51,10 @@ type Query struct {
 	// implicit stages.
 	PartOf string
 
-	At       *Node    // the whole text, or the member of "with"
-	Flawed   bool     // Parse found problems
-	Warnings Warnings // about numbers that seem to be in another unit
+	At       *Node     // the whole text, or the member of "with"
+	Flawed   bool      // Parse found problems
+	Warnings Warnings  // about numbers that seem to be in another unit
+	Seconds  []Mistake // the durations in milliseconds that are whole minutes or hours in seconds
 
 	// NeedsMeanings means that the stage needs feature.Meanings.
 	NeedsMeanings bool

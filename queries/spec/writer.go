@@ -43,6 +43,8 @@ type Writer struct {
 	CountedTime string            `json:"counted_time,omitempty"`
 	// LacksDelay means that the rows are Partitioned, and that their watermarks come from a source that states no delay.
 	LacksDelay bool `json:"lacks_delay,omitempty"`
+	// HasFractions means that all rows have the microseconds of Avro and Protobuf. Otherwise only their keys count.
+	HasFractions bool `json:"has_fractions,omitempty"`
 	// Silent means that the query writes no rows, because its groups never end.
 	Silent bool `json:"silent,omitempty"`
 	// Evolves means that members come from envelopes, so that their types are only known from the records.
@@ -109,6 +111,11 @@ func (w *Writer) UnmarshalJSON(text []byte) error {
 
 // Topic returns the internal topic with the results, see output.Log.Topic.
 func (w *Writer) Topic() string { return "$results/" + w.ID }
+
+// HasInKey reports whether a member, or the field at a path, is a part of Key.
+func (w *Writer) HasInKey(name string) bool {
+	return slices.ContainsFunc(w.Key, func(k KeyMember) bool { return k.Name == name || k.Path == name && name != "" })
+}
 
 // KeepMembers leaves w only the given members, in their order, provided that it has all of them. It reports whether w
 // has changed, and does not modify what w shares with other copies.

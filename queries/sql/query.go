@@ -321,6 +321,11 @@ func (q *Query) ComparedSymbols(schema logical.SchemaTypes, visit func(*scalar.E
 	logical.ComparedSymbols(q.root, schema, visit)
 }
 
+// ComparedValues is logical.ComparedValues.
+func (q *Query) ComparedValues(schema logical.SchemaTypes, visit func(a, b *codecs.Type)) {
+	logical.ComparedValues(q.root, schema, visit)
+}
+
 // JoinsBy is logical.JoinsBy.
 func (q *Query) JoinsBy(schema logical.SchemaTypes, wanted func(*codecs.Type) bool) bool {
 	return logical.JoinsBy(q.root, schema, wanted)

@@ -49,7 +49,7 @@ func outputQueries() []outputQuery {
 		{name: "once", windowed: true, spec: timed + `"distinct":{"by":["k"],"within":20},"select":{"id":"id","k":"k","tenth":"v / 10"},"sink":{"topic":"out-once","key":"id"}`},
 		{name: "named", spec: `"source":{"topic":"events"},` + named("k", "inner") + `,"filter":"name.rank > 0",
 			"select":{"id":"id","label":"name.label"},"sink":{"topic":"out-named","key":"id"}`},
-		{name: "pairs", windowed: true, joins: true, spec: `"join":{"type":"full","on":[["k","k"]],"window":{"before":60,"after":20},` + sides + `},
+		{name: "pairs", windowed: true, joins: true, spec: `"join":{"type":"full","on":[["k","k"]],"window":{"before":"60ms","after":20},` + sides + `},
 			"select":{"left":"left.id","right":"right.id","k":"left.k ?? right.k"},"sink":{"topic":"out-pairs","key":"k"}`},
 		{name: "joined", windowed: true, joins: true, spec: `"join":{"type":"left","on":[["k","k"]],"window":{"tumbling":500},` + sides + `},` + named("left.k", "left") + `,
 			"group_by":["name.label"],"window":{"tumbling":"1s"},

@@ -314,5 +314,8 @@ func duration(ms int64) string {
 			return fmt.Sprintf(`"%d%s"`, ms/unit.ms, unit.name)
 		}
 	}
+	if ms%60 == 0 { // such a number may be refused, because it looks like seconds
+		return fmt.Sprintf(`"%dms"`, ms)
+	}
 	return fmt.Sprint(ms)
 }

@@ -17,9 +17,9 @@ func TestStatusHasNotices(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, []string{`{"x":1}`}), "one")
 		defer m.stop()
-		_, warnings, _, err := m.Changes.Create(t.Context(), []byte(`{"name":"q","source":{"topic":"in","until":"end"},"window":{"tumbling":60},
+		_, warnings, _, err := m.Changes.Create(t.Context(), []byte(`{"name":"q","source":{"topic":"in","until":"end"},"window":{"tumbling":30},
 			"aggregate":{"p":"percentile(x, 95)"}}`))
-		if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], `"60s"`) {
+		if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], `"30s"`) {
 			t.Errorf("the answer warns %q, %v", warnings, err)
 		}
 		if s := m.status("q"); len(s.Warnings) != 1 {

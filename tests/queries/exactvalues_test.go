@@ -100,7 +100,7 @@ func TestTableKeysHaveMicroseconds(t *testing.T) {
 			{table + `,"filter":"at > '2026-01-05T09:00:00.0005Z'"`, `{"id":3,"x":0,"xs":[],"at":1767603600000.9}`},
 			{table + `,"filter":"id == 3","select":{"ms":"epoch_ms(at)","h":"hour(at)","s":"format_time(at, 'HH:mm')"}`,
 				`{"ms":1767603600000,"h":9,"s":"09:00"}`},
-			{table + `,"aggregate":{"at":"max(at)","n":"count_distinct(at)"}`, `{"at":1767603600000,"n":3}`},
+			{table + `,"aggregate":{"at":"max(at)","n":"count_distinct(at)"}`, `{"at":1767603600000.9,"n":3}`},
 			{`"join":{"left":{"query":"q0"},"right":{"topic":"in","table":{"key":"id"}},"on":[["at","at"]]},` +
 				`"aggregate":{"n":"sum(right.id)"}`, `{"n":10}`},
 		})
@@ -116,7 +116,7 @@ func TestSinkKeysHaveMicroseconds(t *testing.T) {
 		s.create(named("text", members+`,"sink":{"topic":"text-out","key":"at"}`))
 		settle()
 		querytest.WantRows(s.t, "text", querytest.Records(s.t, s.bus, "text-out", 0),
-			`1767603600000.9={"at":1767603600000}`, `1767603600000={"at":1767603600000}`)
+			`1767603600000.9={"at":1767603600000.9}`, `1767603600000={"at":1767603600000}`)
 
 		q, _ := s.catalogue.Find("text")
 		to := q.Sinks[0] // only the sinks to Kafka have a format of keys

@@ -28,7 +28,7 @@ func TestMicrosecondsOfRecords(t *testing.T) {
 		{in + `"filter":"at == 1767603600000.1"` + ids, `{"v":2}`},
 		{in + `"filter":"at == 1767603600000 && at == at + 0"` + ids, `{"v":1} {"v":2} {"v":3}`},
 		{in + `"filter":"at < due"` + ids, `{"v":2}`},
-		{grouped + `"aggregate":{"n":"count_distinct(at)","a":"min_by(id, at)","b":"max(at)"}`, `{"n":2,"a":2,"b":1767603600000}`},
+		{grouped + `"aggregate":{"n":"count_distinct(at)","a":"min_by(id, at)","b":"max(at)"}`, `{"n":2,"a":2,"b":1767603600000.9}`},
 		{grouped + `"group_by":["at"],"aggregate":{"n":"count()"}`, `{"at":1767603600000.1,"n":1} {"at":1767603600000.9,"n":2}`},
 		{`"join":{"left":{"topic":"in"},"right":{"topic":"in"},"on":[["at","at"]],"window":{"within":"1m"}},"emit":"changes",` +
 			`"filter":"left.id < right.id","select":{"l":"left.id","r":"right.id"}`, `{"l":1,"r":3}`},
@@ -66,6 +66,34 @@ func TestMicrosecondsOfRecords(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestResultsHaveMicroseconds: other queries, in both languages, see the times as the first one does.
+func TestResultsHaveMicroseconds(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, "", func(t *testing.T) {
+		s := newPassScene(t, codecs.FormatProtobuf, `syntax = "proto3"; import "google/protobuf/timestamp.proto";
+			import "google/protobuf/duration.proto";
+			message T { google.protobuf.Timestamp at = 1; repeated google.protobuf.Duration ds = 2; google.protobuf.Duration d = 3; }`)
+		const row = `{"at":1767603600000.123456,"ds":[-0.5,2,-1.000001],"d":1.5}`
+		s.produceRow(`{"at":"2026-01-05T09:00:00.000123456Z","ds":["-0.0005s","0.002s","-0.001000001s"],"d":"0.0015s"}`)
+		const first = `"source":{"query":"q0"}`
+		s.wantResultsOfEach([][2]string{
+			{wholeRows, row},
+			{first, row},
+			{first + `,"select":{"at":"at","ms":"at + 0","d":"ds[0]"}`, `{"at":1767603600000.123456,"ms":1767603600000,"d":-0.5}`},
+			{first + `,"filter":"at > '2026-01-05T09:00:00.0001Z'","select":{"d":"d"}`, `{"d":1.5}`},
+			{`"join":{"left":{"query":"q0"},"right":{"topic":"in"},"on":[["at","at"]],"window":{"within":"1m"}},` +
+				`"emit":"changes","select":{"d":"right.d"}`, `{"d":1.5}`},
+			{`"sql":"SELECT at, d FROM q0"`, `{"at":"2026-01-05T09:00:00.000123Z","d":1}`},
+		})
+		s.start("direct", wholeRows, "")
+		s.start("passed", first, "")
+		s.send()
+		if got, want := s.written("passed", 1), s.written("direct", 1); !bytes.Equal(got[0], want[0]) {
+			t.Errorf("the sink of a reader has %x, want %x", got, want)
+		}
+	})
 }
 
 // produceRow encodes a row with the schema of the scene, and appends it.

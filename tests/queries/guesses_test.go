@@ -243,13 +243,24 @@ func TestMessagesThatWouldBeMixed(t *testing.T) {
 	})
 }
 
-func TestKeyWithTwoVersionsOfAMessage(t *testing.T) {
-	const first = `message Sale { Shop shop = 1; } message Shop { int64 id = 1; `
-	records := []string{"\x00\x00\x00\x00\x01\x00\x0a\x02\x08\x07", "\x00\x00\x00\x00\x02\x00\x0a\x02\x08\x07"}
-	withRecords(t, first+"}\n"+first+"string name = 2; }", records, func(s *sourceScene) {
-		s.wantRefusal(`"group_by":["shop"],"ttl":"1d","select":{"n":"n"},`+totalOfIn+`{"n":"count()"}`,
-			remedy{"its fields", `"shop"`, `"shop.id"`, `{"n":2}`},
-			remedy{"toJSON(shop)", `"shop"`, `"toJSON(shop)"`, `{"n":1} {"n":1}`})
+func TestHabitsOfOtherLanguages(t *testing.T) {
+	records := []string{`{"t":1735516800000,"s":"2024-12-30 12:05","state":"PAID"}`} // the first day of a week of 2025
+	withRecords(t, "", records, func(s *sourceScene) {
+		const in = `"source":{"topic":"in"},`
+		for _, c := range [][4]string{
+			{"YYYY-MM-dd", "yyyy", "yyyy-MM-dd", "2024-12-30"}, {"yyyy-MM-DD", "dd", "yyyy-MM-dd", "2024-12-30"},
+			{"yyyy-mm-dd", "MM", "yyyy-MM-dd", "2024-12-30"}, {"HH:MM", "mm", "HH:mm", "00:00"},
+			{"%Y-%m-%d", "yyyy-MM-dd", "yyyy-MM-dd", "2024-12-30"},
+		} {
+			s.wantRefusal(in+`"select":{"d":"format_time(t, '`+c[0]+`')"}`, remedy{c[1], c[0], c[2], `{"d":"` + c[3] + `"}`})
+		}
+		s.wantRefusal(in+`"select":{"h":"hour(parse_time(s, 'yyyy-MM-dd hh:mm', 'UTC'))"}`, remedy{"HH", "hh", "HH", `{"h":12}`})
+		const paid = `,"select":{"s":"state"}`
+		s.wantRefusal(in+`"filter":"state == PAID"`+paid,
+			remedy{"'PAID'", "PAID", "'PAID'", `{"s":"PAID"}`}, remedy{`["PAID"]`, "PAID", "['PAID']", ""})
+		s.wantRefusal(in+`"filter":"'state' == 'PAID'"`+paid, remedy{"write state", "'state'", "state", `{"s":"PAID"}`})
+		s.wantRefusal(in+`"window":{"tumbling":3600},"aggregate":{"n":"count()"},"select":{"ms":"window_end - window_start"}`,
+			remedy{`"3600s"`, "3600", `"3600s"`, `{"ms":3600000}`}, remedy{`"3600ms"`, "3600", `"3600ms"`, `{"ms":3600}`})
 	})
 }
 

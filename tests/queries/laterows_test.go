@@ -262,6 +262,7 @@ func TestOutageIsNoSilence(t *testing.T) {
 		"now in SQL": {"", `"sql":"SELECT id FROM \"in\" GROUP BY id HAVING to_timestamp(max(t) / 1000) < now() - interval '1m'",` +
 			`"tables":{"in":{"columns":{"id":"bigint","t":"bigint"}}}`},
 		"for":            {"", in + silent},
+		"for of reader":  {in, fromW + silent},
 		"for in a stage": {"", `"with":{"a":{` + in + `}},"source":{"query":"a"}` + silent},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/snapshot"
 	"leat/queries/source"
 	"leat/queries/source/confirmation"
 )
@@ -341,6 +342,25 @@ func TestMirrorIsAwaitedForStartsAndEnds(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestRunOverAMirrorThatLags: the copy has yet to reach the start when the run is compiled.
+func TestRunOverAMirrorThatLags(t *testing.T) {
+	withMirror(t, 1, func(s *mirrorScene) {
+		s.copy(0, 1)
+		spec := fmt.Sprintf(`{"source":{"topic":"prod.t","start":{"timestamp":%d}},"select":{"n":"s"}}`, kafkaEpochMs+3000)
+		p, _, err := s.Previews.CompileRun(s.t.Context(), []byte(spec))
+		s.check(err)
+		s.copy(0, 2, 3)
+		var rows []string
+		add := func(row []byte) error {
+			rows = append(rows, string(row))
+			return nil
+		}
+		run := snapshot.Run{Plan: p, Tables: snapshot.TablesOf(p), Row: add}
+		s.check(s.Snapshots.Run(s.t.Context(), run, new(snapshot.Notices)))
+		querytest.WantRows(s.t, "run", rows, `{"n":3}`)
+	})
 }
 
 func TestMirrorHoldsNowBack(t *testing.T) {

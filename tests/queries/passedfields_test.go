@@ -168,7 +168,7 @@ func (s *passScene) firstRow(topic string) string {
 // The details of a row do not count towards its size.
 func TestLongRowsWithDetails(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ times, micros int64 }{{50_000, tripMicros}, {70_000, tripMicros}} {
+	for _, c := range []struct{ times, micros int64 }{{20_000, tripMicros}, {55_000, tripMicros}} {
 		_, stop := tripRecord()
 		array := func(micros int64) []byte {
 			return slices.Concat(avroLong(c.times), slices.Repeat(avroLong(micros), int(c.times)), []byte{0})

@@ -13,9 +13,11 @@ import (
 	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
+	"leat/log/bus"
 	"leat/queries/manage"
 	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/stored/catalogue"
 )
 
 func TestPassedValuesInParquet(t *testing.T) {
@@ -24,7 +26,7 @@ func TestPassedValuesInParquet(t *testing.T) {
 	for _, c := range [][3]string{
 		{`"source":{"topic":"in"}`, ``, `"at":` + at + `,"stop":{"at":` + at},
 		{`"source":{"topic":"in"}`, `,"partition_by":["id"]`, `"times":[` + at + `]}`},
-		{`"source":{"topic":"in"}`, `,"format":"ndjson"`, `"stop":{"at":1700000000123,"x":"-Infinity"}`},
+		{`"source":{"topic":"in"}`, `,"format":"ndjson"`, `"stop":{"at":1700000000123.456,"x":"-Infinity"}`},
 		{`"source":{"topic":"in","table":{"key":"at"}}`, ``, `"at":` + at + `,"stop":{"at":` + at},
 		{`"sql":"SELECT at, times, stop FROM \"in\""`, ``, `{"at":` + at + `,"times":[` + at + `],"stop":{"at":1700000000123,`},
 	} {
@@ -44,6 +46,7 @@ func TestPassedValuesInParquet(t *testing.T) {
 	}
 }
 
+// TestWarningsOfTruncatedTimes: only the results of a spec of revision 1 lack microseconds.
 func TestWarningsOfTruncatedTimes(t *testing.T) {
 	t.Parallel()
 	const inResults = ` are truncated to milliseconds in the results`
@@ -51,11 +54,20 @@ func TestWarningsOfTruncatedTimes(t *testing.T) {
 		s := newPassScene(t, codecs.FormatAvro, avroRecordOf(tripFields))
 		s.create(`{"name":"w","source":{"topic":"in"}}`)
 		s.create(`{"name":"v","sql":"SELECT id, at FROM \"in\""}`)
+		s.create(`{"name":"newer","source":{"topic":"in"}}`)
+		q, _ := s.catalogue.Find("w")
+		old := q.Entry
+		old.PlanRevision = 1
+		put := func(t *bus.Txn, _ *catalogue.IDs) (bool, error) { return false, catalogue.Put(t, old) }
+		if err := s.catalogue.Change(t.Context(), put); err != nil {
+			t.Fatal(err)
+		}
 		for i, c := range [][2]string{
 			{`"source":{"query":"w"}`, `"at", "stop", "stops", "times"` + inResults},
 			{`"source":{"query":"w"},"select":{"a":"stop.at"}`, `"stop.at"` + inResults},
 			{`"source":{"query":"w"},"filter":"at > 0","select":{"a":"id"}`, ``},
 			{`"source":{"query":"v"}`, ``},
+			{`"source":{"query":"newer"}`, ``},
 			{`"sql":"SELECT at FROM w"`, `"at"` + inResults},
 			{`"sql":"SELECT at FROM v"`, ``},
 			{`"sql":"SELECT at FROM \"in\""`, ``},

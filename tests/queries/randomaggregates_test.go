@@ -30,8 +30,8 @@ func TestRandomEditsOfAggregates(t *testing.T) {
 	t.Parallel()
 	const changes = `"emit":"changes"`
 	for _, groups := range []string{
-		`"window":{"tumbling":60}`, `"window":{"hopping":160,"every":10}`, `"window":{"session":12}`, `"ttl":12`,
-		`"window":{"tumbling":60},` + changes, `"window":{"hopping":90,"every":30},` + changes,
+		`"window":{"tumbling":"60ms"}`, `"window":{"hopping":160,"every":10}`, `"window":{"session":12}`, `"ttl":12`,
+		`"window":{"tumbling":"60ms"},` + changes, `"window":{"hopping":90,"every":30},` + changes,
 		`"window":{"session":12},` + changes, `"ttl":12,` + changes, `"max_disk_bytes":"1GiB",` + changes,
 	} {
 		for _, spills := range []bool{false, true} {

@@ -282,15 +282,24 @@ func TestWarningsAboutKeysWithSchemas(t *testing.T) {
 	}
 }
 
+// TestTombstonesAfterChangesOfSubjects: keys keep their names. But if the table has had keys of its own schema too, a
+// fresh run would match them with those of the schema that is added, so it stops.
 func TestTombstonesAfterChangesOfSubjects(t *testing.T) {
 	t.Parallel()
-	for _, table := range []string{`true`, `{"key":"n"}`} {
-		withKeys(t, table, func(t *testing.T, s *keyScene) {
+	for _, c := range []struct {
+		table  string
+		hasOwn bool
+	}{{`true`, false}, {`{"key":"n"}`, false}, {`true`, true}} {
+		table := c.table
+		withKeys(t, fmt.Sprint(c), func(t *testing.T, s *keyScene) {
 			const long = "\x80\x80\x01" // with the frame, it has the size of a binary long
 			s.registry.Share("in-key", s.registry.Put("early-key", "AVRO", idKeySchema))
 			s.registry.Put("orig-key", "AVRO", idKeySchema)
 			s.create(named("q", `"source":{"topic":"in","table":`+table+`}`))
 			keys := []string{withFrame(1, long), withFrame(2, "\x02"), withFrame(2, "\x04"), withFrame(2, long), withFrame(3, long)}
+			if !c.hasOwn {
+				keys[0] = `{"id":8192}`
+			}
 			for n, key := range append(keys, "stays") {
 				s.put("in", key, fmt.Sprintf(`{"n":%d}`, n))
 			}
@@ -302,7 +311,14 @@ func TestTombstonesAfterChangesOfSubjects(t *testing.T) {
 			for _, key := range keys {
 				s.put("in", key, "")
 			}
-			s.wantView(`{"n":5}`)
+			if !c.hasOwn {
+				s.wantView(`{"n":5}`)
+				return
+			}
+			s.wantView(`{"n":0}`, `{"n":1}`, `{"n":2}`, `{"n":3}`, `{"n":4}`, `{"n":5}`)
+			if got := s.status("q").Error; !strings.Contains(got, "Rebuild the query") {
+				t.Errorf("the error is %q", got)
+			}
 		})
 	}
 }

@@ -386,6 +386,27 @@ func TestKeyVersionsWithOtherFields(t *testing.T) {
 	}
 }
 
+// TestKeyVersionsAreRemembered: the query knows both versions from its start, so only its records tell which occur.
+func TestKeyVersionsAreRemembered(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, "", func(t *testing.T) {
+		s := newPassScene(t, codecs.FormatAvro, avroRecordOf(`{"name":"v","type":"int"}`))
+		first := s.registry.Put("in-key", "AVRO", avroRecordOf(intKey))
+		second := s.registry.Put("in-key", "AVRO", avroRecordOf(renamedKey))
+		s.create(sumOfTable("true"))
+		s.putKeyed(first, 1, 1)
+		s.restart("two")
+		s.putKeyed(second, 1, 10)
+		s.wantFailure("have different fields")
+		if err := s.Changes.Resume(t.Context(), "q"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		s.wantFailure("have different fields")
+		querytest.WantRows(t, "view", s.tableOf("q"), `{"s":1}`)
+	})
+}
+
 // TestKeySchemasThatAreRegisteredLate: a table fails if it has compared the keys by their bytes.
 func TestKeySchemasThatAreRegisteredLate(t *testing.T) {
 	t.Parallel()
@@ -417,32 +438,6 @@ func TestJoinedDeletionWithAnotherKeyVersion(t *testing.T) {
 			s.create(named("q", `"join":{"on":[["v","v"]],"left":{"topic":"events"},"right":{"topic":"in","table":{"ttl":"1d"}}}`))
 			s.putKeyed(s.registry.Put("in-key", "AVRO", avroRecordOf(field)), 1)
 			s.wantFailure(failure)
-		})
-	}
-}
-
-// TestWholeMessageAsAGroupKey: only Protobuf gives such a key the fields of the version that wrote it.
-func TestWholeMessageAsAGroupKey(t *testing.T) {
-	t.Parallel()
-	const group = wholeRows + `,"aggregate":{"n":"count()"},"group_by":`
-	schemas := map[string]string{
-		codecs.FormatProtobuf: protoOf(`P p = 1; repeated P list = 2; message P { int32 x = 1; }`),
-		codecs.FormatAvro: avroRecordOf(`{"name":"p","type":{"type":"record","name":"P","fields":[{"name":"x","type":"int"}]}},` +
-			`{"name":"list","type":{"type":"array","items":"P"}}`),
-	}
-	for format, schema := range schemas {
-		inVirtualTime(t, format, func(t *testing.T) {
-			s := newPassScene(t, format, schema)
-			for members, isWhole := range map[string]bool{
-				group + `["p"]` + keepsGroups: true, group + `["list"]` + keepsGroups: true, group + `["p.x"]` + keepsGroups: false,
-				`"sql":"SELECT p, count(*) FROM \"in\" GROUP BY p"`: true,
-			} {
-				warnings, err := s.Changes.Validate(t.Context(), []byte(named("q", members)))
-				warns := strings.Contains(fmt.Sprint(warnings), "a whole Protobuf message")
-				if err != nil || warns != (isWhole && format == codecs.FormatProtobuf) {
-					t.Errorf("%s: warnings %q: %v", members, warnings, err)
-				}
-			}
 		})
 	}
 }

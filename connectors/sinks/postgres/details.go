@@ -10,6 +10,16 @@ import (
 	"leat/connectors/sinks/internal/rawjson"
 )
 
+// wholeTimes returns a copy of a result without the fractions of its times. resolve adds them where a column can hold
+// them.
+func wholeTimes(result, details []byte) []byte {
+	if details == nil {
+		return slices.Clone(result)
+	}
+	text := codecs.MergeDetails(nil, details, result)
+	return codecs.AppendWithoutDetails(text[:0], text)
+}
+
 // markDurations sets isDuration for the Durations of Protobuf and arrays of them. row may be nil.
 func (l *tableLayout) markDurations(row *codecs.Type) {
 	if row == nil {

@@ -278,7 +278,8 @@ func (s *tableSweep) rewrite(ctx context.Context, live []sink.SweptRow) error {
 	for len(live) > 0 {
 		b := &tableBatch{tx: s.tx, end: log.Offset(min(len(live), s.table.limit))}
 		for i := range b.end {
-			b.rows = append(b.rows, &tableRow{offset: i, value: live[i].Value, details: live[i].Details})
+			value, details := live[i].Value, live[i].Details
+			b.rows = append(b.rows, &tableRow{offset: i, value: wholeTimes(value, details), details: details})
 		}
 		var err error
 		if b.tableLayout, err = s.layOut(ctx, &s.table.Sink, b.rows); err != nil || b.tableLayout == nil {

@@ -62,7 +62,7 @@ func (t *tableWriter) readRows(from, to log.Offset, limit int) (rows []tableRow,
 		func(_ log.Offset, values, keys [][]byte) {
 			for i, value := range values {
 				rows = append(rows, tableRow{
-					offset: from + log.Offset(len(rows)), value: slices.Clone(value),
+					offset: from + log.Offset(len(rows)), value: wholeTimes(value, output.Details(headers[i])),
 					route: slices.Clone(output.Route(keys[i])), withdrawn: output.IsWithdrawal(keys[i]),
 					details: slices.Clone(output.Details(headers[i])),
 				})

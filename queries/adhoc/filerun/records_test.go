@@ -134,12 +134,12 @@ func TestRunHasNotices(t *testing.T) {
 	t.Parallel()
 	var warned spec.Warnings
 	_, err := Run(t.Context(), Config{
-		Spec:   []byte(`{"name":"q","source":{"topic":"in"},"window":{"tumbling":60},"aggregate":{"n":"count()"}}`),
+		Spec:   []byte(`{"name":"q","source":{"topic":"in"},"window":{"tumbling":30},"aggregate":{"n":"count()"}}`),
 		Clock:  stillClock{},
 		Inputs: []Input{{Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(`{"v":1}`)), nil }}},
 		Output: engine.Output{Warned: func(w spec.Warnings) { warned = w }, Results: func([]byte) error { return nil }},
 	})
-	if want := `"tumbling": 60 is in milliseconds; seconds are written "60s"`; err != nil || strings.Join(warned, "; ") != want {
+	if want := `"tumbling": 30 is in milliseconds; seconds are written "30s"`; err != nil || strings.Join(warned, "; ") != want {
 		t.Errorf("%q, %v", warned, err)
 	}
 }

@@ -212,6 +212,8 @@ func TestRunSpecBeginsAtItsStart(t *testing.T) {
 			t.Errorf("from %s, the rows are %s, %v; want %s", start, got, err, want)
 		}
 	}
+	n.want(`CREATE TABLE later (v int) WITH (topic = 'in', start = '{"timestamp":"2026-01-05T09:01:00Z"}');
+		SELECT sum(v), count(*) FROM later WHERE v < 5`, "3|2")
 	_, _, err := n.runSpec(`{"source":{"topic":"in","start":"latest"}}`)
 	if err == nil || !strings.Contains(err.Error(), `remove "start"`) {
 		t.Errorf("a run from the latest record gives %v", err)

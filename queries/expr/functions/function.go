@@ -63,6 +63,8 @@ type Call struct {
 	Rules codecs.ZoneRules // of the zones that the call names
 	// Warn reports something in the literals that is valid, but probably not meant.
 	Warn func(text string)
+	// Refuse reports something in them that cannot be meant. Stored queries go on.
+	Refuse func(text string)
 }
 
 // ArgError is an error of Prepare for one of the arguments.

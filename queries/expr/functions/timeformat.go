@@ -24,11 +24,14 @@ var timeFormats = []*Function{
 		Args: []Arg{text("s"), format, zone}, Result: KindInt, Eval: Prepare(parseTime), Type: typeOfParsed, Doc: formats},
 }
 
-// pattern compiles the format of a call, which is its second argument, and warns about what is probably a mistake.
+// pattern compiles the format of a call, which is its second argument, and reports what is not meant.
 func (c *Call) pattern(reading bool) (*timepattern.Pattern, error) {
 	p, err := timepattern.Compile(c.Args[1].Str)
 	if err != nil {
 		return nil, err
+	}
+	for _, mistake := range p.Mistakes(reading) {
+		c.Refuse(mistake)
 	}
 	for _, doubt := range p.Doubts(reading) {
 		c.Warn(doubt)

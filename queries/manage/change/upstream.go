@@ -94,7 +94,7 @@ func describe(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Qu
 	slices.Sort(t.Topics)
 	slices.Sort(t.Subjects)
 	w.ID, w.Topics, w.Subjects = v.ID, slices.Compact(t.Topics), slices.Compact(t.Subjects)
-	w.FirstName = v.FirstName
+	w.FirstName, w.HasFractions = v.FirstName, w.HasFractions && !v.HasCutResults()
 	return &w, p, nil
 }
 

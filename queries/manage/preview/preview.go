@@ -13,7 +13,6 @@ import (
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/internal/usertext"
-	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/engine/monitor"
@@ -228,31 +227,12 @@ func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, s
 	}
 	all := compiled.OverAllRecords()
 	for i := range all.Sources {
-		if all.Sources[i].Start, err = pv.startOfRun(ctx, &compiled.Sources[i]); err != nil {
-			return nil, nil, err
+		if all.Sources[i].Start = compiled.Sources[i].Start; all.Sources[i].Start.Kind == spec.StartLatest {
+			return nil, nil, fault.New(fault.Invalid, spec.CodeInvalid,
+				`a run reads the records that exist, and "start": "latest" skips them all: remove "start"`)
 		}
 	}
 	return all, warnings, nil
-}
-
-// startOfRun returns the start of a source in a form that a run can follow, which cannot look up times.
-func (pv *Previewer) startOfRun(ctx context.Context, s *plan.Source) (_ spec.Start, err error) {
-	if s.Start.Kind == spec.StartLatest {
-		return s.Start, fault.New(fault.Invalid, spec.CodeInvalid,
-			`a run reads the records that exist, and "start": "latest" skips them all: remove "start"`)
-	} else if s.Start.Kind != spec.StartTimestamp {
-		return s.Start, nil
-	}
-	start := spec.Start{Kind: spec.StartOffset, Offsets: map[int32]log.Offset{}}
-	err = pv.topics.Barrier(ctx, bus.MetaShard, s.Topic)
-	topic, _ := pv.topics.Topic(s.Topic)
-	for p := int32(0); p < topic.Partitions && err == nil; p++ {
-		start.Offsets[p], err = pv.topics.OffsetAtTime(s.Topic, p, s.Start.Timestamp)
-	}
-	if err != nil {
-		return start, fmt.Errorf("find the start in %s: %w", s.Topic, err)
-	}
-	return start, nil
 }
 
 // SampleOf runs a preview of draft and returns some of the result rows, from which the SQL planner infers column types.

@@ -68,6 +68,9 @@ func (s *Source) checkAmbiguities(sample sampler) (found []finding) {
 			if !there && columns != nil {
 				f.text = fmt.Sprintf("%s is read as a field name, but the sampled records of topic %q have no such field; "+
 					"for a text, write '%[1]s'", d.Text, s.Topic)
+				if f.certain = hasText(sample([]codecs.Path{{}}), d.Text); f.certain {
+					f.text += fmt.Sprintf(", and for a field [%q]", d.Text)
+				}
 			}
 		case there && d.Hidden:
 			f.text = fmt.Sprintf("%s is %s, and hides the field of that name in the records of topic %q: rename the value",
@@ -75,7 +78,7 @@ func (s *Source) checkAmbiguities(sample sampler) (found []finding) {
 		case there:
 			f.text = fmt.Sprintf("%s is %s in an expression, but the records of topic %q have a field of that name: to "+
 				"read it, write %s", d.Text, d.Meaning, s.Topic, expr.FieldText(d.Field))
-			if f.certain = d.Arithmetic; f.certain {
+			if f.certain = d.Arithmetic || d.Certain; d.Arithmetic {
 				f.text += "; to compute, put spaces around the operator"
 			}
 		}
@@ -84,6 +87,18 @@ func (s *Source) checkAmbiguities(sample sampler) (found []finding) {
 		}
 	}
 	return found
+}
+
+// hasText reports whether a field of some whole records, which may be nil, has a text as its value.
+func hasText(records *codecs.Columns, text string) bool {
+	for row := 0; records != nil && row < records.Rows; row++ {
+		for _, v := range records.Cols[0].Value(row).Parts() {
+			if v.Kind == codecs.String && v.Str == text {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // checkUse compares the values in a column with what an expression takes them for.

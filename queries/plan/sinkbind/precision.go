@@ -37,7 +37,7 @@ func PrecisionWarnings(
 	}
 	for _, s := range sources {
 		// SQL and queries over change data capture events lose no digits: they pass times on as text.
-		if s.Writer != nil && !s.Writer.Evolves && !s.Writer.HasSQL {
+		if s.Writer != nil && !s.Writer.Evolves && !s.Writer.HasSQL && !s.Writer.HasFractions {
 			add(fineTimes(s), "in the results of query "+s.Writer.Name+": to keep all digits, make that query "+stage)
 		}
 	}

@@ -21,6 +21,7 @@ import (
 // that they had when the run began.
 type topics struct {
 	bus.TopicReader
+	log    bus.Topics // has the indexes by time
 	frozen map[string]*frozenTopic
 	served map[string]*servedTopic
 	// These two hold the frozen topics of which the run reads only some records.
@@ -82,7 +83,7 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 		return nil, err
 	}
 	t := &topics{
-		TopicReader: all, frozen: map[string]*frozenTopic{}, served: map[string]*servedTopic{},
+		TopicReader: all, log: r.config.Topics, frozen: map[string]*frozenTopic{}, served: map[string]*servedTopic{},
 		skippers: map[string]*skipper{}, present: map[string][]presentPartition{}, tails: map[string][]tail{},
 	}
 	for i := range run.Plan.Sources {
@@ -247,6 +248,20 @@ func (t *topics) Gaps(topic string, p int32) (bus.Gaps, error) {
 		return nil, nil
 	}
 	return t.TopicReader.Gaps(topic, p)
+}
+
+// OffsetAtTime is that of bus.Topics. It is called after the topics have been frozen, so a copy of Kafka that lags behind
+// the time gets no older record below the end of the run.
+func (t *topics) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error) {
+	if t.served[topic] != nil || t.present[topic] != nil { // tables with keys have no start
+		return 0, nil
+	}
+	at, err := t.stored(topic, p)
+	if err != nil {
+		return 0, err
+	}
+	found, err := t.log.OffsetAtTime(topic, p, ms)
+	return min(max(found, at.First), at.Next), err
 }
 
 // stored returns a partition of the log as it was when the run began.

@@ -132,6 +132,23 @@ func (j *OfJob) Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, c
 	return plan.SourcesOf(q.Parsed), f, nil
 }
 
+// AppendedTopics implements engine.Writers. A query that can no longer run has none.
+func (j *OfJob) AppendedTopics(ctx context.Context, of *spec.Writer) (topics []string, err error) {
+	q, err := (&resultLog{index: j.index, writer: of}).query()
+	var p *plan.Plan
+	if err == nil {
+		p, err = j.index.catalogue.Compile(ctx, q)
+	}
+	if fault.Retryable(err) || ctx.Err() != nil {
+		return nil, err
+	} else if err != nil {
+		return nil, nil
+	}
+	return plan.AppendedTopics(p.AppendedSources(), func(w *spec.Writer) ([]string, error) {
+		return j.AppendedTopics(ctx, w)
+	})
+}
+
 // resultTopics are the topics of a job that reads other queries.
 type resultTopics struct {
 	bus.Topics

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"leat/codecs"
+	"leat/operators/aggregates"
 	"leat/queries/relation"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltype"
@@ -61,6 +62,47 @@ func ComparedSymbols(root *Node, schema SchemaTypes, visit func(value *scalar.Ex
 		}
 		for _, e := range Exprs(n.Op) {
 			e.Walk(check)
+		}
+	}
+}
+
+// ComparedValues calls visit with the types in a schema, which may be nil, of each pair of values that are tested for
+// equality. A key is compared with itself.
+func ComparedValues(root *Node, schema SchemaTypes, visit func(a, b *codecs.Type)) {
+	all := passedByNode(root, schema)
+	for _, n := range root.Nodes() {
+		in := maps.Clone(all[n])
+		for _, input := range n.Inputs {
+			maps.Copy(in, all[input])
+		}
+		var keys []*scalar.Expr
+		switch op := n.Op.(type) {
+		case Scan:
+			for _, i := range op.Table.Key {
+				t := schema(op.Table, &op.Table.Columns[i])
+				visit(t, t)
+			}
+		case Aggregate:
+			keys = valuesOf(op.Keys)
+			for _, c := range op.Calls {
+				if fn := aggregates.Named(c.Fn); fn != nil && fn.Groups {
+					keys = append(keys, c.Arg)
+				}
+			}
+		case Over:
+			keys = op.Partition
+		case TopN:
+			keys = op.Partition
+		}
+		for _, key := range keys {
+			visit(in.of(key), in.of(key))
+		}
+		for _, e := range Exprs(n.Op) {
+			e.Walk(func(e *scalar.Expr) {
+				if isCall(e, "=", "<>") || e.Op == scalar.OpNotDistinct {
+					visit(in.of(e.Args[0]), in.of(e.Args[1]))
+				}
+			})
 		}
 	}
 }

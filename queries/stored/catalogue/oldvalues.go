@@ -21,7 +21,7 @@ func (c *Catalogue) OldValuesConflict(ctx context.Context, q *Query, p, renewed 
 	if conflict := plan.Conflict(q.Parsed, old.revision); conflict != "" {
 		return conflict
 	}
-	if q.hasCutTimes() {
+	if q.schemaFixes().FineKeys {
 		return plan.CutTimes
 	}
 	for i, source := range q.Parsed.Topics() {

@@ -34,9 +34,9 @@ type Query struct {
 
 	kinds   sink.Kinds                  // for parsing other versions
 	planned atomic.Pointer[codecs.Type] // the result of Catalogue.PlannedRow; nil until it is needed
-	// catalogue is nil in a result of Parse. It is for hasCutTimes, whose result is kept in cutTimes.
+	// catalogue is nil in a result of Parse. It is for schemaFixes, whose result is kept in fixes.
 	catalogue *Catalogue
-	cutTimes  atomic.Pointer[bool]
+	fixes     atomic.Pointer[plan.SchemaFixes]
 }
 
 // Role is the relation of a version to its query.

@@ -122,25 +122,28 @@ func (v *Version) Semantics() plan.Semantics { return v.decodeStamp().semantics 
 
 // NeedsUpgrade reports whether a fix has changed what the state of the version holds. Such a version has no job.
 func (q *Query) NeedsUpgrade() bool {
-	return plan.IsAffected(q.Parsed, q.decodeStamp().revision) || q.hasCutTimes()
+	return plan.IsAffected(q.Parsed, q.decodeStamp().revision) || q.schemaFixes() != plan.SchemaFixes{}
 }
 
-// hasCutTimes reports whether the keys in the state of q lack microseconds that its records may have.
-func (q *Query) hasCutTimes() bool {
+// HasCutResults reports whether the results of the version may lack the microseconds of a schema.
+func (v *Version) HasCutResults() bool { return v.PlanRevision < plan.SafeDefaults }
+
+// schemaFixes returns the fixes that the state of q lacks because of its schemas.
+func (q *Query) schemaFixes() plan.SchemaFixes {
 	c := q.catalogue
 	if q.PlanRevision >= plan.SafeDefaults || c == nil || q.Parsed == nil {
-		return false
+		return plan.SchemaFixes{}
 	}
-	if has := q.cutTimes.Load(); has != nil {
+	if has := q.fixes.Load(); has != nil {
 		return *has
 	}
 	names := plan.Names{
 		Topics: c.topics, Formats: c.formats, Pins: q.Formats, Existing: true, Semantics: q.Semantics(), SinkKinds: c.kinds,
 	}
 	ctx := formats.Local(context.Background())
-	has, known := names.WithLaterPins(q.LaterFormats).HasKeysWithMicroseconds(ctx, q.Parsed)
+	has, known := names.WithLaterPins(q.LaterFormats).SchemaFixes(ctx, q.Parsed)
 	if known {
-		q.cutTimes.Store(&has)
+		q.fixes.Store(&has)
 	}
 	return has
 }

@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"leat/codecs/recordkey"
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/spec"
@@ -16,6 +17,8 @@ type SourceProgress struct {
 	LogTime bool `json:"log_time,omitempty"`
 	// Delay is the one from which the watermarks of the partitions follow. It is absent until an edit has changed one.
 	Delay *spec.Delay `json:"delay,omitempty"`
+	// KeySchemas are those that the records of a table have had. Releases up to 0.8 do not write it.
+	KeySchemas recordkey.Schemas `json:"key_schemas,omitzero"`
 }
 
 // PartitionProgress is how far a source partition has been read.

@@ -42,6 +42,8 @@ func newReadQuery(t *testing.T) *readQuery {
 	return q
 }
 
+func (q *readQuery) AppendedTopics(context.Context, *spec.Writer) ([]string, error) { return nil, nil }
+
 func (q *readQuery) Progress(context.Context, *spec.Writer) ([]plan.Source, checkpoint.Frontier, error) {
 	var in plan.Source
 	in.Topic = "in"

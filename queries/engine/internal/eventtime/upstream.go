@@ -45,6 +45,8 @@ type Writers interface {
 	// Progress returns the inputs of a direct or indirect upstream query, and its progress as of its latest checkpoint.
 	// The results up to that checkpoint can be read on this node.
 	Progress(ctx context.Context, writer *spec.Writer) ([]plan.Source, checkpoint.Frontier, error)
+	// AppendedTopics returns the topics whose append times are event times of an upstream query's results.
+	AppendedTopics(ctx context.Context, writer *spec.Writer) ([]string, error)
 }
 
 // Writer is an upstream query whose sink writes one of the job's input topics.

@@ -62,35 +62,52 @@ func (p *Pattern) contains(items []item, test func(*item) bool) bool {
 	return slices.ContainsFunc(items, func(it item) bool { return test(&it) || p.contains(it.inside, test) })
 }
 
-// Doubts describes what is valid in the pattern but probably not meant, when it is used for reading or for writing.
-func (p *Pattern) Doubts(reading bool) (texts []string) {
+// Mistakes describes what is valid in the pattern but cannot be meant, when it is used for reading or for writing.
+func (p *Pattern) Mistakes(reading bool) []string {
 	if p.hasPercent() {
 		return []string{notStrftime}
 	}
 	has := &p.has
-	add := func(applies bool, text string) {
-		if applies {
-			texts = append(texts, text)
+	hours := has[hour] || has[clockHour] || has[halfHour] || has[clockHalf]
+	return applying([]finding{
+		{has[weekYear] && !has[weekOfYear],
+			"Y is the year that the week belongs to, which differs in the last days of December; the year is yyyy"},
+		{has[dayOfYear] && has[month] && !has[dayOfMonth], "D is the day of the year; the day of the month is dd"},
+		{has[minute] && !has[month] && (has[year] || has[yearOfEra]) && !has[dayOfYear] && (has[dayOfMonth] || !hours),
+			"m is the minute; the month is MM"},
+		{p.hasMonthAfterHour(), "M is the month; the minute is mm"},
+		{reading && (has[clockHalf] || has[halfHour]) && !has[halfOfDay] && !has[hour] && !has[clockHour],
+			"h and K count the hours of half a day, and the format has no a for AM and PM; the hour of the day is HH"},
+	})
+}
+
+// Doubts is like Mistakes for what may be meant, but probably is not.
+func (p *Pattern) Doubts(reading bool) []string {
+	if p.hasPercent() {
+		return nil
+	}
+	has := &p.has
+	countsWeekday := func(it *item) bool { return it.field == weekday && it.kind == number }
+	return applying([]finding{
+		{has[weekOfYear] || has[weekOfMonth] || p.contains(p.items, countsWeekday),
+			"w, W, e and c count weeks from Sunday, as in the United States; week(t) and weekday(t) follow ISO 8601"},
+		{!reading && p.contains(p.items, func(it *item) bool { return it.kind == section }),
+			"brackets mark an optional part and are not written; as text they are '[' and ']'"},
+		{reading && p.HasDate() && !has[year] && !has[yearOfEra] && !has[weekYear] && !has[julianDay],
+			`the format has no year, so the times lie in the year 0; put one in front, like parse_time("2024 " + s, "yyyy …")`},
+	})
+}
+
+type finding struct {
+	applies bool
+	text    string
+}
+
+func applying(all []finding) (texts []string) {
+	for _, f := range all {
+		if f.applies {
+			texts = append(texts, f.text)
 		}
 	}
-	add(has[weekYear] && !has[weekOfYear],
-		"Y is the year that the week belongs to, which differs in the last days of December; the year is yyyy")
-	add(has[dayOfYear] && has[month] && !has[dayOfMonth], "D is the day of the year; the day of the month is dd")
-	hours := has[hour] || has[clockHour] || has[halfHour] || has[clockHalf]
-	add(has[minute] && !has[month] && (has[year] || has[yearOfEra]) && (has[dayOfMonth] || !hours),
-		"m is the minute; the month is MM")
-	add(p.hasMonthAfterHour(), "M is the month; the minute is mm")
-	add(has[weekOfYear] || has[weekOfMonth] || p.contains(p.items, func(it *item) bool {
-		return it.field == weekday && it.kind == number
-	}), "w, W, e and c count weeks from Sunday, as in the United States; week(t) and weekday(t) follow ISO 8601")
-	if !reading {
-		add(p.contains(p.items, func(it *item) bool { return it.kind == section }),
-			"brackets mark an optional part and are not written; as text they are '[' and ']'")
-		return texts
-	}
-	add(p.HasDate() && !has[year] && !has[yearOfEra] && !has[weekYear] && !has[julianDay],
-		`the format has no year, so the times lie in the year 0; put one in front, like parse_time("2024 " + s, "yyyy …")`)
-	add((has[clockHalf] || has[halfHour]) && !has[halfOfDay] && !has[hour] && !has[clockHour],
-		"h and K count the hours of half a day, and the format has no a for AM and PM; the hour of the day is HH")
 	return texts
 }

@@ -126,7 +126,7 @@ func TestMessages(t *testing.T) {
 		if err != nil {
 			got = err.Error()
 		} else {
-			got = strings.Join(p.Doubts(true), "\n")
+			got = strings.Join(append(p.Mistakes(true), p.Doubts(true)...), "\n")
 		}
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", pattern, got, want)

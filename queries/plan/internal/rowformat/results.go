@@ -152,6 +152,8 @@ type resultDecoder struct {
 	format *resultFormat
 	paths  []codecs.Path
 	row    *codecs.Type // that Typed was made for
+	// times has the type of each column in which times may have a fraction that is no part of a key, and otherwise nil.
+	times []*codecs.Type
 }
 
 // use sets the type of the rows. A NaN that comes from a database or from SQL stays a text, as it is in its table.
@@ -160,6 +162,27 @@ func (d *resultDecoder) use(row *codecs.Type) {
 	if !d.format.writer.Evolves {
 		d.ReadFloatNames()
 	}
+	d.times = make([]*codecs.Type, len(d.paths))
+	for i, path := range d.paths {
+		w := d.format.writer
+		isKey := w.HasInKey(path.String()) || w.HasInKey(ColumnName(path))
+		if t, _ := row.At(path); !isKey && !w.HasSQL && t.Contains((*codecs.Type).IsFineTime) {
+			d.times[i] = t
+		}
+	}
+}
+
+// Decode implements codecs.Decoder.
+func (d *resultDecoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowError {
+	bad := d.Typed.Decode(values, into)
+	for column, t := range d.times {
+		for row, cells := 0, &into.Cols[column]; t != nil && row < len(values); row++ {
+			if cells.Kinds[row] != codecs.Int {
+				cells.Set(row, t.WholeTimes(cells.Value(row), d.format.writer.HasFractions))
+			}
+		}
+	}
+	return bad
 }
 
 // Prepare implements codecs.FramedDecoder.

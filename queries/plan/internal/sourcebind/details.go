@@ -31,8 +31,8 @@ func (b *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.For
 // those of the records if these lose them too.
 func hasRoundedTimes(s *spec.Source) bool {
 	w := s.Writer
-	return w != nil && !w.HasSQL && w.Row != nil && slices.ContainsFunc(w.Row.Fields, func(f codecs.TypeField) bool {
-		isKey := slices.ContainsFunc(w.Key, func(k spec.KeyMember) bool { return k.Name == f.Name || k.Path == f.Name })
-		return !isKey && f.Type.Contains((*codecs.Type).IsFineTime)
-	})
+	isRounded := func(f codecs.TypeField) bool {
+		return !w.HasInKey(f.Name) && f.Type.Contains((*codecs.Type).IsFineTime)
+	}
+	return w != nil && !w.HasSQL && !w.HasFractions && w.Row != nil && slices.ContainsFunc(w.Row.Fields, isRounded)
 }

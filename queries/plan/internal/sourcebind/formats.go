@@ -98,6 +98,9 @@ func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	if q.Details {
 		id = append(id, "details")
 	}
+	if q.UniformMessages {
+		id = append(id, "uniform")
+	}
 	if q.OmitExtensions {
 		id = append(id, "without extensions")
 	} else if q.UnpackAny {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -35,7 +36,7 @@ func (s *Source) Protobuf() codecs.ProtobufFacts {
 func (b *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	q.Message = s.spec.Message
 	q.OmitExtensions = b.PlainProtobuf || b.Request != nil && b.Request.OmitsExtensions
-	q.UnpackAny = b.UnpackAny
+	q.UnpackAny, q.UniformMessages = b.UnpackAny, b.UniformMessages
 	q.Hints = b.hints(s.Topic)
 	switch {
 	case q.Hints == nil:
@@ -95,4 +96,14 @@ func (s *Source) MessageNotices() (notices []string) {
 			`recent record confirms that, and the option "message" states it`, s.Topic, facts.Inferred))
 	}
 	return notices
+}
+
+// ReadsProtobuf reports whether a source of the query has a Protobuf schema.
+func (b *Binding) ReadsProtobuf() bool {
+	for _, s := range b.sources {
+		if strings.HasPrefix(s.FormatText(), codecs.FormatProtobuf) {
+			return true
+		}
+	}
+	return false
 }

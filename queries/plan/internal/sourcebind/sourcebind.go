@@ -51,6 +51,8 @@ type Config struct {
 	Details DetailUse
 	// UnpackAny makes the decoders unpack each Protobuf Any.
 	UnpackAny bool
+	// UniformMessages is that of codecs.FormatSpec.
+	UniformMessages bool
 	// NamedFields returns the fields that the spec refers to, by topic. It is called only to infer which Protobuf message
 	// type a topic contains.
 	NamedFields func() map[string][]codecs.Path

@@ -59,7 +59,7 @@ func (b *Binding) bindDatabaseTable(s *topicSource) {
 func (b *Binding) bindQueryResults(s *topicSource) {
 	w := s.Writer
 	s.Format = rowformat.Results(b.ctx, w, b.PresentRows, b.PresentTypes, b.AllVersions)
-	s.fields.Format = s.Format
+	s.fields.Format, s.Details = s.Format, w.HasFractions && (b.Details.Records || b.Details.Columns)
 	if w.Evolves {
 		s.fields.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: s.fields.Zone}
 	}
