@@ -67,19 +67,28 @@ func MergeDetails(dst, details, plain []byte) []byte {
 		}
 		dst = jsontext.AppendDetail(append(dst, plain[:length]...), detail)
 		details, plain, written = details[n+m:], plain[length:], 0
-		if Detail(detail).Nanos() == 0 {
-			continue
-		}
-		if fraction, has := bytes.CutPrefix(bytes.TrimLeft(plain, "-0123456789"), []byte(".")); has {
-			ms, _ := strconv.ParseInt(viewString(plain[:len(plain)-len(fraction)-1]), 10, 64)
-			if plain[0] == '-' {
-				ms--
-			}
+		if ms, rest, has := cutFraction(plain, Detail(detail).Nanos()); has {
 			from := len(dst)
 			dst = strconv.AppendInt(dst, ms, 10)
-			plain, written = bytes.TrimLeft(fraction, "0123456789"), uint64(len(dst)-from)
+			plain, written = rest, uint64(len(dst)-from)
 		}
 	}
+}
+
+// cutFraction reports whether a text begins with a result of appendFraction for some nanoseconds, which may be 0.
+func cutFraction(text []byte, nanos int64) (ms int64, rest []byte, has bool) {
+	if nanos == 0 {
+		return 0, nil, false
+	}
+	rest = bytes.TrimLeft(text, "-.0123456789")
+	number := text[:len(text)-len(rest)]
+	whole, _, _ := bytes.Cut(number, []byte("."))
+	ms, err := strconv.ParseInt(viewString(whole), 10, 64)
+	if err == nil && whole[0] == '-' {
+		ms--
+	}
+	var room [32]byte
+	return ms, rest, err == nil && bytes.Equal(number, appendFraction(room[:0], ms, nanos))
 }
 
 // AppendFractions appends a result of AppendDetailed as plain JSON, in which times have the fraction of

@@ -71,9 +71,11 @@ func (o *projection) splitDetails(p *Project) {
 		o.out.Headers = o.out.Headers[:0]
 	}
 	for row, text := range o.out.Values {
-		if list = list[:0]; bytes.IndexByte(text, '\n') >= 0 {
+		list = list[:0]
+		if bytes.IndexByte(text, '\n') >= 0 {
 			detailed = append(detailed[:0], text...)
-			if list, o.out.Values[row] = codecs.SplitDetails(list, text); fractions {
+			list, o.out.Values[row] = codecs.SplitDetails(list, text)
+			if fractions {
 				o.out.Values[row] = codecs.AppendFractions(text[:0], detailed) // a fraction is shorter than its detail
 			}
 		}

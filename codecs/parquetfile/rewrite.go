@@ -9,9 +9,9 @@ import (
 	"leat/codecs"
 )
 
-// WidenNumbers changes the type of each column of numbers that needs a fraction or more digits for a value of the column
-// Rest, and reports whether there was one. The files that were written before then need Rewrite. No column of s may
-// have Wider.
+// WidenNumbers changes the type of each column of numbers that needs a fraction or more digits for a value of the
+// column Rest, and reports whether there was one. The files that were written before then need Rewrite. No column of s
+// may have Wider.
 func (s *Schema) WidenNumbers(rest []byte) (changed bool) {
 	s.Widen(rest)
 	s.contains(func(c *Column) bool {

@@ -38,7 +38,8 @@ func (m *Message) Uniform(version *Message) *Message {
 		made.fill += len(made.lacked)
 		return &made
 	}
-	if root := uniform(m.root, version.root); changed {
+	root := uniform(m.root, version.root)
+	if changed {
 		return &Message{descriptor: m.descriptor, root: root, built: newBuilder()}
 	}
 	return m

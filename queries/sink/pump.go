@@ -7,10 +7,10 @@
 // A Pump copies one log to one target, in order: each row exactly once, or at least once if the target cannot tell
 // repeated rows. The target ensures this with a document that has its progress.
 //
-// Results are JSON, which lacks parts of Avro and Protobuf values, such as union branches. If a sink stores typed values,
-// the decoders attach those parts to the values as a codecs.Detail. Operators copy it with the value, and the last one
-// moves it to a header of the result, from which the sink gives it to its encoder. Code that builds an object or an
-// array keeps details with codecs.AppendElement.
+// Results are JSON, which lacks parts of Avro and Protobuf values, such as the branch of a union. If a sink stores
+// typed values, the decoders attach those parts to the values as a codecs.Detail. Operators copy it with the value, and
+// the last one moves it to a header of the result, from which the sink gives it to its encoder. Code that builds an
+// object or an array keeps details with codecs.AppendElement.
 package sink
 
 import (

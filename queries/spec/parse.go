@@ -438,7 +438,8 @@ func (p *Reader) duration(n *Node) int64 {
 	}
 	if n.Kind == codecs.Int && looksLikeSeconds(ms) {
 		text := fmt.Sprintf(`%s: %d is in milliseconds; seconds are written "%[2]ds"`, describe(n), ms)
-		if p.warnings = append(p.warnings, text); ms == 60 || ms >= 1000 {
+		p.warnings = append(p.warnings, text)
+		if ms == 60 || ms >= 1000 {
 			p.seconds = append(p.seconds, Mistake{At: n, Text: fmt.Sprintf(`%s, and milliseconds "%dms"`, text, ms)})
 		}
 	}

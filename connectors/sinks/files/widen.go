@@ -14,8 +14,9 @@ import (
 )
 
 // Readers take the types of a folder from its first file, and DuckDB would round 19.5 to fit a column of integers. So
-// before a file has a number that needs a wider inferred column, all earlier files are replaced by ones with that column
-// and the same rows. Until then every file has only values that fit both types, and an interrupted attempt starts over.
+// before a file has a number that needs a wider inferred column, all earlier files are replaced by ones with that
+// column and the same rows. Until then every file has only values that fit both types, and an interrupted attempt
+// starts over.
 
 // widen gives the files and the progress the types of wider. If an earlier value does not fit these, it changes no
 // file, and adds the members to filesColumns.Narrow instead.

@@ -78,7 +78,8 @@ func (s *Source) checkAmbiguities(sample sampler) (found []finding) {
 		case there:
 			f.text = fmt.Sprintf("%s is %s in an expression, but the records of topic %q have a field of that name: to "+
 				"read it, write %s", d.Text, d.Meaning, s.Topic, expr.FieldText(d.Field))
-			if f.certain = d.Arithmetic || d.Certain; d.Arithmetic {
+			f.certain = d.Arithmetic || d.Certain
+			if d.Arithmetic {
 				f.text += "; to compute, put spaces around the operator"
 			}
 		}

@@ -250,8 +250,8 @@ func (t *topics) Gaps(topic string, p int32) (bus.Gaps, error) {
 	return t.TopicReader.Gaps(topic, p)
 }
 
-// OffsetAtTime is that of bus.Topics. It is called after the topics have been frozen, so a copy of Kafka that lags behind
-// the time gets no older record below the end of the run.
+// OffsetAtTime is that of bus.Topics. It is called after the topics have been frozen, so a copy of Kafka that lags
+// behind the time gets no older record below the end of the run.
 func (t *topics) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error) {
 	if t.served[topic] != nil || t.present[topic] != nil { // tables with keys have no start
 		return 0, nil
