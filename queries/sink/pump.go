@@ -72,6 +72,11 @@ func (p *Pump) Run(ctx context.Context) (err error) {
 	if p.config.Retries.Staged {
 		return p.yieldIfDue(ctx)
 	}
+	return p.copy(ctx)
+}
+
+// copy is Run with an open writer.
+func (p *Pump) copy(ctx context.Context) error {
 	if err := p.openSweep(ctx); err != nil {
 		return err
 	}

@@ -109,7 +109,7 @@ func refusedRow(letter *log.Record, kind string) *log.Record {
 		return nil
 	}
 	row := &log.Record{Key: letter.Key, Value: r.Value}
-	if key, ok := letter.Headers.Get(rowKeyHeader); ok { // releases up to 0.8 write no headers
+	if key, ok := letter.Headers.Get(rowKeyHeader); ok { // an old letter has no headers
 		row.Key = key
 		row.Headers, _ = letter.Headers.Get(rowHeadersHeader)
 	}
@@ -140,7 +140,8 @@ func (p *Pump) Stage(ctx context.Context, letters []Letters, end log.Offset, cur
 		err = s.addCurrent(ctx, letters, end, current, p.writer.Next())
 	} else {
 		err = EachLetter(ctx, s.Logs, letters, s.Sink.Kind, func(next log.Offset, row *log.Record) (bool, error) {
-			if s.next = next; row != nil {
+			s.next = next
+			if row != nil {
 				s.rows.AddWithHeaders(row.Headers, row.Key, row.Value)
 			}
 			return true, s.flushIfFull(ctx)
