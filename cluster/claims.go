@@ -179,7 +179,9 @@ func (k *claimer) scan(
 			window--
 		}
 	}
-	if have.Status.Delayed > state.QueueWindow && k.room(shard) < -state.QueueWindow { // workers have delayed them
+	// A nack cannot be refused, so a queue whose workers delay too many jobs gets no new ones. Jobs that were produced
+	// with a delay are no reason for that: they did fit, and the room also shrinks when other queues grow.
+	if have.Failed > state.QueueWindow && k.room(shard) < -state.QueueWindow {
 		k.claim.Blocked = work.BlockedByMemory
 		return false, nil
 	}

@@ -327,6 +327,40 @@ func testQueueAtItsMemoryLimit(t *testing.T) {
 	q.want("the job that is due", due, work.Job{Offset: 0, Attempt: 1})
 }
 
+// TestQueueBeyondItsRoom: when others have taken the memory, a queue with many delayed jobs still leases those without
+// a delay, unless its own workers keep delaying jobs.
+func TestQueueBeyondItsRoom(t *testing.T) {
+	testenv.Slow(t)
+	virtual(t, testQueueBeyondItsRoom)
+}
+func testQueueBeyondItsRoom(t *testing.T) {
+	q := startQueue(t, start(t, Config{Dir: t.TempDir()}), 0)
+	want := func(jobs int, blocked string) {
+		t.Helper()
+		q.produce(0, 1, 0)
+		d := work.Demand{Queue: q.r.queueOf("jobs", "g"), Limit: 1}
+		k := claimer{
+			Consumers: q.r.Consumers, Demand: d, claim: &work.Claim{Queue: d.Queue},
+			rooms: map[uint64]int{q.shard(): -2 * state.QueueWindow},
+		}
+		_, err := k.partition(0)
+		must(t, err)
+		q.r.Release(k.claim, false)
+		if k.claim.Jobs != jobs || k.claim.Blocked != blocked {
+			t.Errorf("%d jobs, blocked by %q; want %d, %q", k.claim.Jobs, k.claim.Blocked, jobs, blocked)
+		}
+	}
+	q.produce(0, state.QueueWindow+1, 3_600_000)
+	q.drain()
+	want(1, "")
+	q.produce(0, state.QueueWindow, 0)
+	for range 2 {
+		jobs, _ := q.drain()
+		q.end(work.Failed, 3_600_000, jobs...)
+	}
+	want(0, work.BlockedByMemory)
+}
+
 // TestQueueDuringAnUpgrade: a queue works while a node of the last release is left, and keeps its leases and attempts
 // when its window is converted.
 func TestQueueDuringAnUpgrade(t *testing.T) { virtual(t, testQueueDuringAnUpgrade) }

@@ -16,6 +16,7 @@ type Leases struct {
 	Status     work.Status
 	NowMs      int64
 	Room       int  // for jobs in state.QueueWindow
+	Failed     int  // see state.Queue.Failed
 	Full       bool // see state.Queue.Due
 	Unreported bool // see state.Cursor
 }
@@ -39,7 +40,7 @@ func (l Leasable) In(r *Replica) (a Leases, err error) {
 		var nextMs int64
 		a.Records, nextMs, a.Full = q.Due(a.NowMs, l.Limit)
 		a.DueMs, a.Status = max(0, nextMs-a.NowMs), statusOf(q)
-		a.Room, a.Unreported = state.QueueWindow-q.Leased-q.Waiting, q.Unreported > 0
+		a.Room, a.Failed, a.Unreported = state.QueueWindow-q.Leased-q.Waiting, q.Failed(), q.Unreported > 0
 	})
 	if !l.Cursor {
 		a.Records = min(l.Limit, a.Records+r.Store.FreshInWindow(l.Group, a.End))

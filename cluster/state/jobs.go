@@ -70,6 +70,7 @@ type queueRow struct {
 	number uint32
 	window bool // there is no Cursor, see Record
 	counts [finished + 1]int32
+	failed int32 // Scheduled jobs that have been leased before
 }
 
 type jobRow struct {
@@ -227,6 +228,9 @@ func (qs *queues) remove(q *queueRow, id JobID) {
 // index adds a job to the indexes and counts, or removes it.
 func (qs *queues) index(q *queueRow, j *Job, count int32, byTime, byKey func(indexRow) (indexRow, bool)) {
 	q.counts[j.State] += count
+	if j.State == Scheduled && j.Attempt > 0 {
+		q.failed += count
+	}
 	if j.State <= Scheduled {
 		byTime(indexRow{j.DueMs, j.Offset, j.Copy, q.number, j.State})
 	}

@@ -44,6 +44,9 @@ func (s *State) Queue(id GroupID) Queue {
 // Jobs returns the number of jobs.
 func (q *Queue) Jobs() int { return q.Leased + q.Scheduled + q.Waiting }
 
+// Failed returns the number of Scheduled jobs that have been leased before.
+func (q *Queue) Failed() int { return int(q.row.failed) }
+
 // At iterates over the jobs with an offset: the record itself, and then its copies.
 func (q *Queue) At(offset log.Offset) iter.Seq[Job] {
 	return func(yield func(Job) bool) {
