@@ -93,8 +93,11 @@ func CloseLetters(ctx context.Context, docs bus.Documents, shard uint64, id stri
 // The headers of a dead letter have the rest of the refused record, for a retry.
 var rowKeyHeader, rowHeadersHeader = []byte("leat-row-key"), []byte("leat-row-headers")
 
-// AddLetter adds a refused record of the results to a block for the dead-letter log. Like other rows that the query has
-// made, it has no partition and offset.
+// rowLogHeader names the log of a refused record that is no result, so that a retry leaves it out.
+var rowLogHeader = []byte("leat-row-log")
+
+// AddLetter adds a refused record to a block for the dead-letter log. Like other rows that the query has made, it has
+// no partition and offset.
 func (c *Config) AddLetter(letters *log.Block, row *log.Record, reason string) {
 	topic := "" // a query over constants has none
 	if len(c.Sources) > 0 {
@@ -103,6 +106,9 @@ func (c *Config) AddLetter(letters *log.Block, row *log.Record, reason string) {
 	letter, err := json.Marshal(output.Reject{Topic: topic, Operator: c.Sink.Kind, Reason: reason, Value: row.Value})
 	if err == nil { // strings and bytes can always be encoded
 		headers := log.Headers(nil).Append(rowKeyHeader, row.Key).Append(rowHeadersHeader, row.Headers)
+		if c.Sink.Log == output.Late || c.Sink.Log == output.Dead {
+			headers = log.Headers(nil).Append(rowLogHeader, []byte(c.Sink.Log))
+		}
 		letters.AddWithHeaders(headers, output.Route(row.Key), letter)
 	}
 }

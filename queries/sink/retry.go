@@ -102,8 +102,11 @@ func EachLetter(
 	return err
 }
 
-// refusedRow reverses Config.AddLetter. It returns nil for other dead letters.
+// refusedRow reverses Config.AddLetter. It returns nil unless the letter has a refused record of the results.
 func refusedRow(letter *log.Record, kind string) *log.Record {
+	if _, ok := letter.Headers.Get(rowLogHeader); ok {
+		return nil
+	}
 	var r output.Reject
 	if json.Unmarshal(letter.Value, &r) != nil || r.Offset != nil || r.Operator != kind {
 		return nil
