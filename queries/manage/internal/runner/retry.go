@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/queries/output"
 	"leat/queries/results"
@@ -17,10 +18,7 @@ import (
 // requestRetry applies catalogue.Entry.RetryBefore, and wakes the pump of the results if it has grown.
 func (r *Run) requestRetry(before log.Offset) {
 	if r.retryBefore.Swap(int64(before)) != int64(before) {
-		select {
-		case r.retryRequested <- struct{}{}:
-		default:
-		}
+		tick.Signal(r.retryRequested)
 	}
 }
 
