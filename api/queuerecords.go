@@ -50,7 +50,8 @@ func (j *queueRequest) fail(job *work.Job, r log.Record, attempts int, reason st
 // bury makes dead letters of j.failed.
 func (h *queueHandler) bury(ctx context.Context, j *queueRequest) error {
 	failed := j.failed
-	if j.failed = nil; len(failed) == 0 {
+	j.failed = nil
+	if len(failed) == 0 {
 		return nil
 	}
 	defer h.workers.Expect(j.queue, 0) // their keys are free
@@ -94,7 +95,8 @@ func (h *queueHandler) readJobs(
 	for len(jobs) > 0 && more && err == nil && j.unread == nil {
 		first, run := j.place(&jobs[0]), 1
 		for next := first; run < len(jobs); run++ {
-			if next.Offset++; j.place(&jobs[run]) != next {
+			next.Offset++
+			if j.place(&jobs[run]) != next {
 				break
 			}
 		}
@@ -160,7 +162,8 @@ func (h *queueHandler) readRun(
 		from: first.Offset, until: first.Offset + log.Offset(records), Form: j.Form,
 	}
 	err := h.records(&r, buffer, take)
-	if j.unread = r.unread; r.unread != nil {
+	j.unread = r.unread
+	if r.unread != nil {
 		return nil
 	}
 	return err

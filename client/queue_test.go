@@ -81,7 +81,8 @@ func TestQueueRetry(t *testing.T) {
 		again = append(again, fmt.Sprint(j.Partition, string(j.Key), string(j.Value), j.Headers))
 	}
 	want := slices.Sorted(slices.Values(slices.Concat(once, once)))
-	if slices.Sort(again); err != nil || !slices.Equal(again, want) {
+	slices.Sort(again)
+	if err != nil || !slices.Equal(again, want) {
 		t.Errorf("the queue has\n%q, not\n%q: %v", again, want, err)
 	}
 	if got := records(topic); !slices.Equal(got, once) {

@@ -59,7 +59,8 @@ func (c *claims) use(id state.GroupID, users, due int) (_ *claimed, total int) {
 		at = new(claimed)
 		c.open[id] = at
 	}
-	if at.users, at.due = at.users+users, at.due+due; at.users == 0 {
+	at.users, at.due = at.users+users, at.due+due
+	if at.users == 0 {
 		delete(c.open, id)
 	}
 	return at, at.due
@@ -93,7 +94,8 @@ func (c *Consumers) Claim(d work.Demand) (claim *work.Claim, err error) {
 		}
 		parts := len(claim.Parts)
 		more, failed := k.partition(int32(p))
-		if err = cmp.Or(err, failed); p < len(d.Idle) {
+		err = cmp.Or(err, failed)
+		if p < len(d.Idle) {
 			d.Idle[p] = !more && failed == nil
 		}
 		if claim.Jobs == d.Limit && !k.begins && len(claim.Parts) > parts {
@@ -203,7 +205,8 @@ func (k *claimer) scan(
 		default:
 			p.Jobs, window = p.Jobs+1, window-1
 		}
-		if p.Entries = append(p.Entries, e); !isSpare {
+		p.Entries = append(p.Entries, e)
+		if !isSpare {
 			own, p.Claimed = len(p.Entries), e.Offset+1
 		}
 		return true
@@ -239,7 +242,8 @@ func (k *claimer) read(p *work.Part, records int, take func(work.Entry) bool) er
 		if err := cursor.Err(); err != nil {
 			return err
 		}
-		if p.To = max(p.To, frames.Next()); frames.Empty() {
+		p.To = max(p.To, frames.Next())
+		if frames.Empty() {
 			break
 		}
 	}

@@ -45,7 +45,8 @@ func (c *Consumers) Exchange(ctx context.Context, x work.Exchange) (sum work.Exc
 			sum.Moved, sum.Blocked = sum.Moved || e.done.Moved, cmp.Or(sum.Blocked, e.done.Blocked)
 			if e.err != nil {
 				x.Ended, x.Parts = append(x.Ended, e.Ended...), append(x.Parts, e.Parts...)
-				if sum.Unsettled = len(x.Ended) > 0; err == nil || bus.IsMoving(err) {
+				sum.Unsettled = len(x.Ended) > 0
+				if err == nil || bus.IsMoving(err) {
 					err = e.err
 				}
 			}
@@ -115,7 +116,8 @@ func (c *Consumers) exchange(ctx context.Context, t *state.Topic, e *shardExchan
 	if e.err != nil && fault.KindOf(e.err) == fault.DiskFull && len(e.Parts) > 0 && len(e.Ended) > 0 {
 		refused := e.err
 		e.Parts = nil
-		if e.done, e.err = c.propose(ctx, t, e); e.err == nil {
+		e.done, e.err = c.propose(ctx, t, e)
+		if e.err == nil {
 			e.Ended, e.err = nil, refused
 		}
 	}

@@ -230,7 +230,8 @@ func (q *queue) drain() (leased []work.Job, blocked string) {
 	for {
 		done, err := q.r.take(within(q.t, testenv.Patience), q.g.Topic, q.g.Group, 1000, work.Exchange{LeaseMs: 3_600_000})
 		must(q.t, err)
-		if leased = append(leased, done.Leased...); !done.Moved {
+		leased = append(leased, done.Leased...)
+		if !done.Moved {
 			return leased, done.Blocked
 		}
 	}

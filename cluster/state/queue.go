@@ -110,7 +110,8 @@ func (q *Queue) Attempts() (highest int) {
 		left := QueueWindow
 		for r := range q.queues.due(q.row.number, state) {
 			j, _ := q.queues.job(q.row.number, r.id())
-			if highest, left = max(highest, int(j.Attempt)), left-1; left == 0 {
+			highest, left = max(highest, int(j.Attempt)), left-1
+			if left == 0 {
 				break
 			}
 		}

@@ -108,7 +108,8 @@ func (j *orderedJobs) work(c *history.Client) error {
 	}
 	for i := 0; i < len(page.Messages) && err == nil; i++ {
 		time.Sleep(time.Duration(c.Rand.IntN(200)) * time.Millisecond)
-		switch job := page.Messages[i]; c.Rand.IntN(12) {
+		job := page.Messages[i]
+		switch c.Rand.IntN(12) {
 		case 0: // the lease expires
 		case 1:
 			err = j.end(c, job, "/broker/nack", "")
