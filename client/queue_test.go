@@ -10,6 +10,26 @@ import (
 	"leat/client"
 )
 
+// recordsOf describes all records of a topic, sorted.
+func recordsOf(t *testing.T, c *client.Client, topic string) (all []string) {
+	t.Helper()
+	about, err := c.Topic(t.Context(), topic)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range about.Partitions {
+		page, err := c.Fetch(t.Context(), client.Fetch{Topic: topic, Partition: p.Partition, Offset: new(int64(0))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range page.Records {
+			all = append(all, fmt.Sprint(r.Partition, string(r.Key), string(r.Value), r.Headers))
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
 // TestQueueRetry: records that fail again after a reset of the group are dead letters again, and Retry hands out all of
 // them again, each once. The topic does not change.
 func TestQueueRetry(t *testing.T) {
@@ -28,24 +48,7 @@ func TestQueueRetry(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	records := func(topic string) (all []string) {
-		t.Helper()
-		about, err := c.Topic(t.Context(), topic)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, p := range about.Partitions {
-			page, err := c.Fetch(t.Context(), client.Fetch{Topic: topic, Partition: p.Partition, Offset: new(int64(0))})
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, r := range page.Records {
-				all = append(all, fmt.Sprint(r.Partition, string(r.Key), string(r.Value), r.Headers))
-			}
-		}
-		slices.Sort(all)
-		return all
-	}
+	records := func(topic string) []string { return recordsOf(t, c, topic) }
 	fail := func() {
 		t.Helper()
 		o := client.TakeOptions{Attempts: 1, Limit: 100, Lease: time.Minute}

@@ -17,7 +17,7 @@ func TestApplyQueues(t *testing.T) {
 	d.write("topics/jobs.json", `{"queues":{"a":{"dead_topic":"failed"},"b":{"dead_topic":"failed"}}}`)
 	d.want(1, "the dead letters of another queue", "apply", "DIR")
 	d.write("topics/jobs.json", `{"queues":{"other":{"ordered":true}}}`)
-	d.want(4, `"ordered": true`, "diff", "DIR")
+	d.want(4, "alter topic jobs", "diff", "DIR")
 	d.want(0, "applied", "apply", "DIR")
 	d.want(0, "no changes", "diff", "DIR")
 	d.want(0, "the settings of the queue say 5", "queue", "take", "jobs", "other", "--attempts", "1")
