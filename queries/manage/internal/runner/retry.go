@@ -37,7 +37,8 @@ func (u *Runner) runPump(r *Run, s catalogue.Sink, config sink.Config) (progress
 		}
 		p := sink.New(config)
 		err = p.Run(ctx)
-		if progressed = progressed || p.Progressed(); !errors.Is(err, sink.ErrYielded) {
+		progressed = progressed || p.Progressed()
+		if !errors.Is(err, sink.ErrYielded) {
 			return progressed, err
 		}
 		if !config.Retries.Staged {
