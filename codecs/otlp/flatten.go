@@ -45,6 +45,7 @@ type Take func(number int, record []byte) (reason string, err error)
 // "malformed_request"; the caller then has to discard the records.
 func (s Signal) Flatten(request []byte, o Options, take Take) (Rejected, error) {
 	f := &flattener{limit: o.RecordBytes, signal: s, options: o, take: take}
+	f.tooLarge = fmt.Sprintf("its record is over the limit of %d bytes", f.limit)
 	var m fields
 	top := signals()[s].layout
 	f.parse(top, request, &m)

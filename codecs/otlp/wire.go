@@ -32,6 +32,16 @@ func (w *writer) next(message []byte, f *field) (rest []byte) {
 	return message[size:]
 }
 
+// cutShort is an inlined next for a message that begins with a string or a message of less than 128 bytes in the field
+// with a number below 16. Most of a request consists of these. Otherwise it returns nil and the message.
+func cutShort(message []byte, number byte) (value, rest []byte) {
+	if len(message) < 2 || message[0] != number<<3|byte(protowire.BytesType) || int(message[1]) > min(0x7F, len(message)-2) {
+		return nil, message
+	}
+	end := 2 + int(message[1])
+	return message[2:end], message[end:]
+}
+
 // readValue reads a value of the type f.wire, and returns its size or a negative error code of protowire.
 func (f *field) readValue(b []byte) (size int) {
 	switch f.wire {

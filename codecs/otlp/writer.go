@@ -20,10 +20,11 @@ const maxDepth = 100
 
 // writer appends the fields of messages as JSON. Its methods may append anything once err or unfit is set.
 type writer struct {
-	limit   int    // of a record, in bytes
-	err     error  // ends the request
-	unfit   string // why the current item, or what it shares with others, cannot be a record
-	service []byte // the attribute service.name of the last resource, if it is a string
+	limit    int    // of a record, in bytes
+	tooLarge string // the reason for a record over the limit
+	err      error  // ends the request
+	unfit    string // why the current item, or what it shares with others, cannot be a record
+	service  []byte // the attribute service.name of the last resource, if it is a string
 
 	// The last time that was written, without its fraction. The times of a request are close to each other.
 	second     uint64
@@ -39,9 +40,16 @@ func (w *writer) fail(err error) {
 // stops reports whether there is no point in adding more bytes to out. A few bytes of a request can give many of JSON.
 func (w *writer) stops(out []byte, more int) bool {
 	if len(out)+more > w.limit && w.unfit == "" {
-		w.unfit = fmt.Sprintf("its record is over the limit of %d bytes", w.limit)
+		w.unfit = w.tooLarge
 	}
 	return w.err != nil || w.unfit != ""
+}
+
+// message is members for a message that has not been parsed.
+func (w *writer) message(out []byte, l *layout, message []byte) []byte {
+	var m fields
+	w.parse(l, message, &m)
+	return w.members(out, l, &m)
 }
 
 // members appends the members for a message, each after a comma.
@@ -49,9 +57,7 @@ func (w *writer) members(out []byte, l *layout, m *fields) []byte {
 	for _, c := range l.columns {
 		switch {
 		case c.role == inlined:
-			var inner fields
-			w.parse(c.message, m.bytes[c.number], &inner)
-			out = w.members(out, c.message, &inner)
+			out = w.message(out, c.message, m.bytes[c.number])
 		case !m.has(c.number):
 			out = append(out, c.absent...)
 		case c.role == attributes:
@@ -116,9 +122,7 @@ func (w *writer) value(out []byte, c *column, scalar uint64, b []byte) []byte {
 	case protoreflect.BytesKind:
 		return w.base64(out, b)
 	case protoreflect.MessageKind:
-		var m fields
-		w.parse(c.message, b, &m)
-		return enclose(w.members(out, c.message, &m), len(out), '{', '}')
+		return enclose(w.message(out, c.message, b), len(out), '{', '}')
 	case protoreflect.BoolKind:
 		return strconv.AppendBool(out, scalar != 0)
 	case protoreflect.DoubleKind:
@@ -203,8 +207,9 @@ func (w *writer) attributes(out, part []byte, number protowire.Number, depth int
 		if part = w.next(part, &f); f.number != number || f.wire != protowire.BytesType {
 			continue
 		}
-		var key, value []byte
-		for pair := f.bytes; len(pair) > 0; {
+		key, pair := cutShort(f.bytes, 1)
+		value, pair := cutShort(pair, 2)
+		for len(pair) > 0 {
 			switch pair = w.next(pair, &f); {
 			case f.wire != protowire.BytesType:
 			case f.number == 1:
@@ -244,6 +249,9 @@ func (w *writer) anyValue(out, message []byte, depth int) []byte {
 	if depth > maxDepth && w.unfit == "" {
 		w.unfit = fmt.Sprintf("it has a value that is nested more than %d deep", maxDepth)
 		return out
+	}
+	if text, rest := cutShort(message, byte(stringValue)); text != nil && len(rest) == 0 {
+		return w.text(out, text)
 	}
 	var v, f field
 	for len(message) > 0 {

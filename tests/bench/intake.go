@@ -10,6 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	trace "go.opentelemetry.io/proto/slim/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+
 	"leat/client"
 	"leat/codecs/otlp"
 )
@@ -48,12 +51,15 @@ func (e *engineBench) enforcedCosts() error {
 // spanCosts compares spans in OTLP's Protobuf with their flat records in NDJSON.
 func (e *engineBench) spanCosts() error {
 	const perCall, passes = 512, 5 // the batch of OpenTelemetry's SDKs
-	request, err := otlp.Traces.FromJSON(serverSpans(perCall), func(int64) error { return nil })
-	if err != nil {
+	var spans trace.TracesData
+	converted, err1 := otlp.Traces.FromJSON(serverSpans(perCall), func(int64) error { return nil })
+	err2 := proto.Unmarshal(converted, &spans)
+	request, err3 := proto.Marshal(&spans) // as an SDK encodes it
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
 	var lines []byte
-	_, err = otlp.Traces.Flatten(request, otlp.Options{RecordBytes: 1 << 20, TotalBytes: 1 << 30},
+	_, err := otlp.Traces.Flatten(request, otlp.Options{RecordBytes: 1 << 20, TotalBytes: 1 << 30},
 		func(_ int, record []byte) (string, error) {
 			lines = append(append(lines, record...), '\n')
 			return "", nil

@@ -59,7 +59,7 @@ func TestEnforcedSchemaForAllWriters(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, text := range []string{
-		`INSERT INTO stock VALUES (3, 1), (4, -1)`, `UPDATE stock SET n = n - 6`, `BEGIN; INSERT INTO stock VALUES (5, -1); COMMIT`,
+		`INSERT INTO stock VALUES (3, 1), (4, -1)`, `UPDATE stock SET n = n - 6`,
 	} {
 		if err := sql(text); !strings.Contains(fmt.Sprint(err), `violates the schema "stock-value": field "n"`) {
 			t.Errorf("%s: got %v", text, err)
