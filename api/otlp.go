@@ -54,7 +54,8 @@ func (h *produceHandler) export(req *transport.Request, signal otlp.Signal) erro
 	}
 	inJSON, contentType := isJSON(req), transport.TypeJSON
 	if !inJSON {
-		if contentType = typeProtobuf; !hasType(req, typeProtobuf) {
+		contentType = typeProtobuf
+		if !hasType(req, typeProtobuf) {
 			return fault.New(fault.Unsupported, "unsupported_media_type", "Content-Type has to be %s or %s", typeProtobuf,
 				transport.TypeJSON)
 		}
@@ -149,5 +150,6 @@ func refuseExport(req *transport.Request, f *fault.Error) error {
 	if hasType(req, typeProtobuf) {
 		contentType = typeProtobuf
 	}
-	return req.Send(status, contentType, otlp.AppendStatus(req.Out(), contentType != typeProtobuf, code, f.Code+": "+f.Message))
+	body := otlp.AppendStatus(req.Out(), contentType != typeProtobuf, code, f.Code+": "+f.Message)
+	return req.Send(status, contentType, body)
 }

@@ -329,7 +329,8 @@ func (h *produceHandler) create(req *transport.Request, writer node.Services, na
 func (h *produceHandler) append(req *transport.Request, p produceOptions, block *log.Block, batch bool) error {
 	ctx := p.context(req)
 	done, err := h.store(ctx, req, &p, block)
-	if done.batch = batch; !batch {
+	done.batch = batch
+	if !batch {
 		done.places = nil
 	}
 	if err == nil {
@@ -338,7 +339,7 @@ func (h *produceHandler) append(req *transport.Request, p produceOptions, block 
 	return h.answer(ctx, req, &p, &done, err)
 }
 
-// store appends a block that is not empty. Records whose keys come from their values go to the partitions of these keys.
+// store appends a block that is not empty. Records with derived keys go to the partitions of these keys.
 func (h *produceHandler) store(
 	ctx context.Context, req *transport.Request, p *produceOptions, block *log.Block,
 ) (done produced, err error) {

@@ -59,6 +59,9 @@ func New(c Config) (*transport.Server, error) {
 		formats: library, binary: &schemas.BinaryTopics{Registry: c.Schemas, IsLocal: n.HasMetadata},
 	}
 	counts := &hookCounts{topics: n}
+	topics := &topicHandler{
+		node: n, queries: c.Queries, schemas: c.Schemas, limits: c.Limits, formats: library, intake: c.Intake,
+	}
 	table := routeTable(handlers{
 		pages:       newPageHandler(c.Queries.SinkKinds),
 		health:      &healthHandler{readiness: c.Readiness, server: server},
@@ -66,7 +69,7 @@ func New(c Config) (*transport.Server, error) {
 		profiles:    &profileHandler{on: c.Pprof},
 		cluster:     newClusterHandler(n, &c),
 		members:     &memberHandler{node: n},
-		topics:      &topicHandler{node: n, queries: c.Queries, schemas: c.Schemas, limits: c.Limits, formats: library, intake: c.Intake},
+		topics:      topics,
 		groups:      &groupHandler{node: n, shared: shared, dead: dead, lags: lags},
 		retention:   &retentionHandler{node: n, tier: c.Tier},
 		produce:     produce,

@@ -49,7 +49,9 @@ func (h *topicHandler) checkIntake(req *transport.Request, topic string, o *tran
 }
 
 // changeIntake stores the settings in a body, if it has any, and returns all that the topic has.
-func (h *topicHandler) changeIntake(req *transport.Request, topic string, o *transport.Object) (in bus.Intake, _ error) {
+func (h *topicHandler) changeIntake(
+	req *transport.Request, topic string, o *transport.Object,
+) (in bus.Intake, _ error) {
 	if !changesIntake(o) {
 		return h.node.Intake(topic)
 	}

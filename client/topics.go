@@ -99,7 +99,7 @@ func (c *Client) UpdateTopicWithLoss(ctx context.Context, topic string, partitio
 	return c.ChangeTopic(ctx, topic, TopicChange{Partitions: &partitions, AllowLoss: true})
 }
 
-// TopicChange is a change of a topic. What is nil stays as it is, and a zero value removes a setting. See TopicSettings.
+// TopicChange changes a topic. What is nil stays as it is, and a zero value removes a setting. See TopicSettings.
 type TopicChange struct {
 	Partitions    *int // see UpdateTopic
 	AllowLoss     bool // see UpdateTopicWithLoss

@@ -2,8 +2,8 @@ package codecs
 
 import "context"
 
-// Enforcer admits the values that fit the schema of a topic. If a value does not fit, the error is a *MemberError. It is
-// not safe for concurrent use.
+// Enforcer admits the values that fit the schema of a topic. If a value does not fit, the error is a *MemberError.
+// It is not safe for concurrent use.
 type Enforcer interface {
 	// Fit returns the value to store, which is valid until the next call. It encodes JSON if the schema needs that.
 	Fit(ctx context.Context, key, value []byte) ([]byte, error)

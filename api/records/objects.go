@@ -36,8 +36,8 @@ func FindObjects(body []byte, rows codecs.Path) (*Objects, error) {
 	})
 }
 
-// AgentObjects returns the objects of a body with the content type of JSON, or nil if its lines are the records. That is
-// so for NDJSON, and for any body that has something other than objects.
+// AgentObjects returns the objects of a body with the content type of JSON, or nil if its lines are the records. That
+// is so for NDJSON, and for any body that has something other than objects.
 func AgentObjects(body []byte) *Objects {
 	if hasObjectPerLine(body) {
 		return nil

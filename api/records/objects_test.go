@@ -81,7 +81,8 @@ func FuzzObjects(f *testing.F) {
 			}
 			count := 0
 			err = o.Each(func(_ int, object []byte) error {
-				if count++; object[0] != '{' || !json.Valid(object) || bytes.ContainsRune(object, '\n') {
+				count++
+				if object[0] != '{' || !json.Valid(object) || bytes.ContainsRune(object, '\n') {
 					t.Fatalf("%q has the object %q", body, object)
 				}
 				return nil

@@ -26,7 +26,7 @@ type Rules struct {
 	key      []byte
 }
 
-// NewRules returns the rules of a topic. deadline returns a new context for a call. admit and memory are as in Encoding.
+// NewRules returns the rules of a topic. deadline makes a context for a call. admit and memory are as in Encoding.
 func NewRules(
 	deadline func() context.Context, schemas *formats.Library, topic string, in bus.Intake, admit func(int) error,
 	memory Memory,

@@ -100,15 +100,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	limits.Drain = drainTime
 	executor, scheduler := e.newExecutor(&c, logger.With("component", "queries"))
 	settings := intake.Checker{Cluster: own.Admin, Secrets: c.secrets}
-	definer := definitions.New(definitions.Config{
-		Queries: e.manager, Statements: executor, Topics: topicsWithSettings{own.Topics, own.Storage}, Docs: own.Documents,
-		Subjects: subjects, Formats: func(r *registry.Registry) plan.Formats { return e.newSchemaFormats(r) },
-		Sources: e.sources, MaxPartitions: int32(limits.WithDefaults().Partitions),
-		CheckKafka: kafkaSettingsCheck(limits.WithDefaults().RecordBytes, c.Tiering.To != ""),
-		CheckIntake: func(ctx context.Context, topic string, in bus.Intake, r *registry.Registry) error {
-			return settings.Check(ctx, topic, in, e.schemas.Library(r))
-		},
-	})
+	definer := e.newDefiner(&c, executor, subjects, settings)
 	e.server, err = api.New(api.Config{
 		Node: asNode(front), Forwarding: asNode(own), Readiness: e.node, Transactions: own.Transactions,
 		Queries: apiqueries.ServiceOf(e.manager), Sources: e.sources, Schemas: subjects, Formats: inline.Formats{},
@@ -176,6 +168,22 @@ func asNode(s cluster.Services) node.Services {
 
 // statementBufferBytes is what statements may take beyond --max-state-bytes, which does not cover their buffers.
 const statementBufferBytes = 256 << 20
+
+// newDefiner returns the service that exports and applies definitions.
+func (e *runningNode) newDefiner(
+	c *Settings, executor *statements.Executor, subjects *registry.Registry, settings intake.Checker,
+) *definitions.Service {
+	own, limits := e.node.Forwarding, c.Limits.WithDefaults()
+	return definitions.New(definitions.Config{
+		Queries: e.manager, Statements: executor, Topics: topicsWithSettings{own.Topics, own.Storage}, Docs: own.Documents,
+		Subjects: subjects, Formats: func(r *registry.Registry) plan.Formats { return e.newSchemaFormats(r) },
+		Sources: e.sources, MaxPartitions: int32(limits.Partitions),
+		CheckKafka: kafkaSettingsCheck(limits.RecordBytes, c.Tiering.To != ""),
+		CheckIntake: func(ctx context.Context, topic string, in bus.Intake, r *registry.Registry) error {
+			return settings.Check(ctx, topic, in, e.schemas.Library(r))
+		},
+	})
+}
 
 // newExecutor returns the executor of statements, and the scheduler that they share with other one-time work.
 func (e *runningNode) newExecutor(c *Settings, logger *slog.Logger) (*statements.Executor, *workload.Scheduler) {

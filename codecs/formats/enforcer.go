@@ -15,8 +15,8 @@ import (
 	"leat/internal/howto"
 )
 
-// Enforcer admits the values that fit the subject of a topic: JSON that fits its newest version, and encoded values that
-// one of its versions decodes. Versions that are only soft-deleted count, because readers can still use them.
+// Enforcer admits the values that fit the subject of a topic: JSON that fits its newest version, and encoded values
+// that one of its versions decodes. Versions that are only soft-deleted count, because readers can still use them.
 //
 // It keeps the newest version that the subject had at its creation. It is not safe for concurrent use.
 type Enforcer struct {
@@ -164,7 +164,7 @@ func asMisfit(err error) error {
 	return &codecs.MemberError{Reason: err.Error()}
 }
 
-// isPrintable reports whether a value is printable text. Some text is also a valid unframed record, but only by accident.
+// isPrintable reports whether a value is text. Some text is also a valid unframed record, but only by accident.
 func isPrintable(value []byte) bool {
 	return utf8.Valid(value) && !bytes.ContainsFunc(value, func(r rune) bool {
 		return r < ' ' && r != '\t' && r != '\n' && r != '\r'

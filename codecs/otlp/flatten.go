@@ -92,11 +92,13 @@ func (f *flattener) children(l *layout, m *fields, number protowire.Number) iter
 		var child fields
 		l = l.byNumber[number].message
 		for part := m.bytes[number]; len(part) > 0 && f.err == nil; {
-			if part = f.next(part, &occurrence); occurrence.number != number {
+			part = f.next(part, &occurrence)
+			if occurrence.number != number {
 				continue
 			}
 			child = fields{}
-			if f.parse(l, occurrence.bytes, &child); f.err != nil || !yield(l, &child) {
+			f.parse(l, occurrence.bytes, &child)
+			if f.err != nil || !yield(l, &child) {
 				return
 			}
 		}
@@ -130,7 +132,8 @@ func (f *flattener) points(l *layout, metric *fields) {
 // item passes on the record of an item, or counts it as rejected. unfit is that of its parent.
 func (f *flattener) item(l *layout, m *fields, unfit string) {
 	f.items++
-	if f.unfit = unfit; f.total > f.options.TotalBytes {
+	f.unfit = unfit
+	if f.total > f.options.TotalBytes {
 		f.unfit = "the request is full" // never the first reason
 	}
 	if f.unfit == "" {

@@ -152,7 +152,8 @@ func (c *converter) value(field protoreflect.FieldDescriptor) error {
 	}
 	return c.delimited(func() error {
 		start := len(c.out)
-		if c.out, _ = jsontext.AppendUnquote(c.out, raw); field.Kind() == protoreflect.StringKind { // it repairs UTF-8
+		c.out, _ = jsontext.AppendUnquote(c.out, raw) // it repairs UTF-8
+		if field.Kind() == protoreflect.StringKind {
 			return nil
 		}
 		decode, wanted := base64.RawStdEncoding.AppendDecode, "base64"

@@ -77,7 +77,8 @@ func newLayout(message protoreflect.MessageDescriptor) *layout {
 	for i := range message.Fields().Len() {
 		field := message.Fields().Get(i)
 		c := newColumn(field)
-		if l.byNumber[c.number] = c; c.role != walked {
+		l.byNumber[c.number] = c
+		if c.role != walked {
 			l.columns = append(l.columns, c)
 		}
 		if strings.HasPrefix(string(field.Name()), "as_") {

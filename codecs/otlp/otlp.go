@@ -2,8 +2,8 @@
 // span and data point.
 //
 // It writes the records directly from the Protobuf bytes, because a decoded request takes many times their memory and
-// more time than all the rest. A request in JSON is first converted to Protobuf. Both steps follow the descriptors of the
-// protocol, so a field that a later version of the module adds needs no code.
+// more time than all the rest. A request in JSON is first converted to Protobuf. Both steps follow the descriptors of
+// the protocol, so a field that a later version of the module adds needs no code.
 package otlp
 
 import (

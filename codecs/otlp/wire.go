@@ -35,7 +35,8 @@ func (w *writer) next(message []byte, f *field) (rest []byte) {
 // cutShort is an inlined next for a message that begins with a string or a message of less than 128 bytes in the field
 // with a number below 16. Most of a request consists of these. Otherwise it returns nil and the message.
 func cutShort(message []byte, number byte) (value, rest []byte) {
-	if len(message) < 2 || message[0] != number<<3|byte(protowire.BytesType) || int(message[1]) > min(0x7F, len(message)-2) {
+	tag := number<<3 | byte(protowire.BytesType)
+	if len(message) < 2 || message[0] != tag || int(message[1]) > min(0x7F, len(message)-2) {
 		return nil, message
 	}
 	end := 2 + int(message[1])

@@ -88,7 +88,8 @@ func (w *writer) list(out []byte, c *column, part []byte) []byte {
 	start := len(out)
 	var f field
 	for len(part) > 0 && !w.stops(out, 0) {
-		if part = w.next(part, &f); f.number != c.number {
+		part = w.next(part, &f)
+		if f.number != c.number {
 			continue
 		}
 		if f.wire == c.wire {
@@ -204,13 +205,15 @@ func (w *writer) attributes(out, part []byte, number protowire.Number, depth int
 	start := len(out)
 	var f field
 	for len(part) > 0 && !w.stops(out, 0) {
-		if part = w.next(part, &f); f.number != number || f.wire != protowire.BytesType {
+		part = w.next(part, &f)
+		if f.number != number || f.wire != protowire.BytesType {
 			continue
 		}
 		key, pair := cutShort(f.bytes, 1)
 		value, pair := cutShort(pair, 2)
 		for len(pair) > 0 {
-			switch pair = w.next(pair, &f); {
+			pair = w.next(pair, &f)
+			switch {
 			case f.wire != protowire.BytesType:
 			case f.number == 1:
 				key = f.bytes
@@ -255,7 +258,8 @@ func (w *writer) anyValue(out, message []byte, depth int) []byte {
 	}
 	var v, f field
 	for len(message) > 0 {
-		if message = w.next(message, &f); f.number <= bytesValue && f.wire == anyValueWires[f.number] {
+		message = w.next(message, &f)
+		if f.number <= bytesValue && f.wire == anyValueWires[f.number] {
 			v = f
 		}
 	}
@@ -275,7 +279,8 @@ func (w *writer) anyValue(out, message []byte, depth int) []byte {
 	case arrayValue:
 		start := len(out)
 		for elements := v.bytes; len(elements) > 0 && !w.stops(out, 0); {
-			if elements = w.next(elements, &f); f.number == 1 && f.wire == protowire.BytesType {
+			elements = w.next(elements, &f)
+			if f.number == 1 && f.wire == protowire.BytesType {
 				out = w.anyValue(append(out, ','), f.bytes, depth+1)
 			}
 		}

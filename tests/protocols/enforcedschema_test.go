@@ -58,9 +58,7 @@ func TestEnforcedSchemaForAllWriters(t *testing.T) {
 	if err := sql(`INSERT INTO stock VALUES (1, 5), (2, 0); DELETE FROM stock WHERE id = 2`); err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range []string{
-		`INSERT INTO stock VALUES (3, 1), (4, -1)`, `UPDATE stock SET n = n - 6`,
-	} {
+	for _, text := range []string{`INSERT INTO stock VALUES (3, 1), (4, -1)`, `UPDATE stock SET n = n - 6`} {
 		if err := sql(text); !strings.Contains(fmt.Sprint(err), `violates the schema "stock-value": field "n"`) {
 			t.Errorf("%s: got %v", text, err)
 		}

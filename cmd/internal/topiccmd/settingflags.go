@@ -30,12 +30,14 @@ func (f *settingFlags) change(c *cobra.Command) (change client.TopicChange, _ er
 		change.EnforceSchema = &f.enforceSchema
 	}
 	if c.Flags().Changed("key-field") {
-		if change.KeyField = new(""); f.keyField != "false" {
+		change.KeyField = new("")
+		if f.keyField != "false" {
 			*change.KeyField = f.keyField
 		}
 	}
 	if c.Flags().Changed("webhook") {
-		if change.Webhook = new(client.Webhook); f.webhook != "false" {
+		change.Webhook = new(client.Webhook)
+		if f.webhook != "false" {
 			err := jsonv2.Unmarshal([]byte(f.webhook), change.Webhook, jsonv2.RejectUnknownMembers(true))
 			if err != nil || len(change.Webhook.SecretEnv) == 0 {
 				return change, cli.Usagef(`--webhook has to be false, or JSON like {"secret_env":["NAME"]}, optionally with ` +

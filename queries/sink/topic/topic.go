@@ -263,7 +263,8 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 		return err
 	}
 	from, rows, bytes := t.Next(), log.Offset(2*sink.BatchRows), 2*sink.BatchBytes
-	if t.copies = schema == nil && t.encoder.IsPlain() && t.hasNear() && !t.IsElsewhere() && from >= t.View.Before; t.copies {
+	t.copies = schema == nil && t.encoder.IsPlain() && t.hasNear() && !t.IsElsewhere() && from >= t.View.Before
+	if t.copies {
 		rows, bytes = copiedRows, copiedBytes
 		to = t.gather(ctx, to)
 		t.busy = true
