@@ -50,7 +50,8 @@ func (f *fakeQueue) Claim(d work.Demand) (*work.Claim, error) {
 	defer f.mu.Unlock()
 	f.looks++
 	c := &work.Claim{Jobs: min(f.leasable, d.Limit), DueMs: f.dueMs}
-	if f.leasable -= c.Jobs; c.Jobs > 0 {
+	f.leasable -= c.Jobs
+	if c.Jobs > 0 {
 		c.Parts = []work.Part{{Jobs: c.Jobs}}
 	}
 	return c, nil

@@ -33,17 +33,7 @@ func TestFormat(t *testing.T) {
 		Partitions: []state.PartitionID{id},
 	}
 	group := state.GroupID{PartitionID: id, Group: "g"}
-	exchange := Exchange{work.Exchange{
-		Queue: work.Queue{TopicID: 300, Group: "g"}, LeaseMs: 1000, MaxAttempts: 5, Ordered: true,
-		Outcome: work.Failed, DelaysMs: []int64{7}, Ended: []work.Job{{Partition: 2, Offset: 3, Copy: 1, Attempt: 2, Lease: 9}},
-		Parts: []work.Part{{
-			Partition: 2, Jobs: 1, From: 10, Claimed: 11, To: 12, Entries: []work.Entry{{Offset: 10}, {Offset: 11, DueMs: 300, Key: 5}},
-		}},
-	}}
-	requeue := Requeue{
-		ID: group, Fence: Fence{"k", 4}, Value: []byte("v"), TTLMs: 7,
-		Entries: []work.Entry{{Offset: 3, Key: 5, Letter: work.Letter{Topic: 9, Partition: 1, Offset: 2}}},
-	}
+	exchange, requeue := queueCommands(group)
 	for _, c := range []struct {
 		name    string
 		command []byte
@@ -201,4 +191,19 @@ func TestSplitAnswers(t *testing.T) {
 	if _, err := SplitAnswers(answers[:2], 1); err == nil {
 		t.Error("an answer that was cut short is taken")
 	}
+}
+
+func queueCommands(group state.GroupID) (Exchange, Requeue) {
+	exchange := Exchange{work.Exchange{
+		Queue: work.Queue{TopicID: 300, Group: "g"}, LeaseMs: 1000, MaxAttempts: 5, Ordered: true,
+		Outcome: work.Failed, DelaysMs: []int64{7}, Ended: []work.Job{{Partition: 2, Offset: 3, Copy: 1, Attempt: 2, Lease: 9}},
+		Parts: []work.Part{{
+			Partition: 2, Jobs: 1, From: 10, Claimed: 11, To: 12, Entries: []work.Entry{{Offset: 10}, {Offset: 11, DueMs: 300, Key: 5}},
+		}},
+	}}
+	requeue := Requeue{
+		ID: group, Fence: Fence{"k", 4}, Value: []byte("v"), TTLMs: 7,
+		Entries: []work.Entry{{Offset: 3, Key: 5, Letter: work.Letter{Topic: 9, Partition: 1, Offset: 2}}},
+	}
+	return exchange, requeue
 }
