@@ -253,3 +253,15 @@ func TestSkippedJobs(t *testing.T) {
 	w.wantPart("/broker/topics/t/groups", `"committed_offset":5,"next_offset":6,"lag":0,"leased":0,"attempts":0,"delayed":0,"skipped":3}`)
 	w.want(200, `{"messages":[],"count":0}`, "GET", "/broker/queue/t/new?start=latest", "")
 }
+
+// TestExtendAfterNack: a heartbeat that arrives after the nack does not replace the pause.
+func TestExtendAfterNack(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t, `{"backoff_ms":[60000]}`)
+	w.produce("", "a")
+	w.gets("a@0#1")
+	w.nack("a", "")
+	w.want(200, `{"ok":true,"extended":0}`, "POST", "/broker/extend", `{"receipts":`+w.list("a")+`}`)
+	w.after(59_999).gets("")
+	w.after(1).gets("a@0#2")
+}
