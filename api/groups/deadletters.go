@@ -1,10 +1,15 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"strconv"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"leat/internal/fault"
 	"leat/internal/readscope"
@@ -27,6 +32,8 @@ const (
 	runMs = 365 * 24 * 3600 * 1000
 	// retryBytes and retryRecords limit how much of a partition one call of Retry puts back.
 	retryBytes, retryRecords = 1 << 20, 1000
+	// lettersInFlight is how many dead letters Bury appends before it ends their jobs.
+	lettersInFlight = 32
 )
 
 // Letters has the methods of a cluster node that DeadLetters needs. It forwards writes to the leader. Every method is
@@ -66,35 +73,60 @@ type Failed struct {
 }
 
 // Bury appends the records of leased jobs to the topic dead, and ends their leases. If that fails, it can be repeated
-// when the leases have expired: the idempotency keys prevent duplicates.
-func (d *DeadLetters) Bury(ctx context.Context, topic bus.Topic, group, dead string, failed []Failed) (err error) {
+// for the jobs that remain: the idempotency keys prevent duplicates.
+func (d *DeadLetters) Bury(ctx context.Context, topic bus.Topic, group, dead string, failed []Failed) error {
 	if _, known := d.node.Topic(dead); !known {
 		if _, err := d.node.CreateTopic(ctx, dead, 1); err != nil && fault.KindOf(err) != fault.Conflict {
 			return err
 		}
 	}
-	done := work.Exchange{Queue: work.Queue{Topic: topic.Name, TopicID: topic.ID, Group: group}, Outcome: work.Processed}
+	for some := range slices.Chunk(failed, lettersInFlight) {
+		if err := d.appendLetters(ctx, topic, group, dead, some); err != nil {
+			return err
+		}
+		done := work.Exchange{Queue: work.Queue{Topic: topic.Name, TopicID: topic.ID, Group: group}, Outcome: work.Processed}
+		for _, f := range some {
+			done.Ended = append(done.Ended, f.Job)
+		}
+		if _, err := d.node.Exchange(ctx, done); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// appendLetters begins each append when the one before it is queued, so that they keep their order and share a sync.
+func (d *DeadLetters) appendLetters(
+	ctx context.Context, topic bus.Topic, group, dead string, failed []Failed,
+) (err error) {
+	var appends errgroup.Group
 	var run string
 	for i, f := range failed {
 		if i == 0 || f.Job.Partition != failed[i-1].Job.Partition {
 			if run, err = d.run(ctx, topic, f.Job.Partition, group); err != nil {
-				return err
+				break
 			}
 		}
 		key := fmt.Sprintf("%s/%d", run, f.Job.Offset)
 		if f.Job.Copy > 0 {
 			key = fmt.Sprintf("%s/%d", key, f.Job.Copy)
 		}
-		_, err := d.node.Append(ctx, bus.Append{
+		queued := make(chan struct{})
+		a := bus.Append{
 			Topic: dead, Partition: bus.AnyPartition, Block: f.letter(), IdempotencyKey: key,
-		})
-		if err != nil && fault.CodeOf(err) != "idempotency_conflict" { // an earlier try had other headers
-			return err
+			Queued: sync.OnceFunc(func() { close(queued) }),
 		}
-		done.Ended = append(done.Ended, f.Job)
+		appends.Go(func() error {
+			defer a.Queued()
+			_, err := d.node.Append(ctx, a)
+			if fault.CodeOf(err) == "idempotency_conflict" { // an earlier try had other headers
+				return nil
+			}
+			return err
+		})
+		<-queued
 	}
-	_, err = d.node.Exchange(ctx, done)
-	return err
+	return cmp.Or(appends.Wait(), err)
 }
 
 func (f *Failed) letter() (block log.Block) {

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -264,5 +265,41 @@ func TestRetryOmitsAbortedLetters(t *testing.T) {
 	}
 	if n, left, err := NewDeadLetters(node).Retry(t.Context(), topic, dead, "g"); n != retryRecords || left != 1 {
 		t.Errorf("%d are put back and %d are left, want 1 left; error: %v", n, left, err)
+	}
+}
+
+// slowLetters confirms appends only when lettersInFlight are queued, and refuses all after those.
+type slowLetters struct {
+	*fakeLetters
+	queued int
+	synced chan struct{}
+}
+
+func (s *slowLetters) Append(ctx context.Context, a bus.Append) (bus.Appended, error) {
+	if s.queued++; s.queued > lettersInFlight {
+		return bus.Appended{}, fault.New(fault.Unavailable, "no_quorum", "no quorum")
+	}
+	if s.queued == lettersInFlight {
+		close(s.synced)
+	}
+	a.Queued()
+	select {
+	case <-s.synced:
+		return bus.Appended{}, nil
+	case <-ctx.Done():
+		return bus.Appended{}, ctx.Err()
+	}
+}
+
+// TestBuryMany: dead letters share a sync, and a call that fails keeps its progress, so that repeating it comes to an end.
+func TestBuryMany(t *testing.T) {
+	t.Parallel()
+	node := &slowLetters{fakeLetters: &fakeLetters{Bus: fakebus.New()}, synced: make(chan struct{})}
+	topic, _ := node.CreateTopic(t.Context(), "t", 1)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	err := NewDeadLetters(node).Bury(ctx, topic, "g", "t.g.dead", make([]Failed, 2*lettersInFlight))
+	if fault.CodeOf(err) != "no_quorum" || node.settled != lettersInFlight {
+		t.Errorf("%d jobs have ended, want %d; error: %v", node.settled, lettersInFlight, err)
 	}
 }
