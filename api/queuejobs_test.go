@@ -265,3 +265,16 @@ func TestExtendAfterNack(t *testing.T) {
 	w.after(59_999).gets("")
 	w.after(1).gets("a@0#2")
 }
+
+// TestOwnHeadersOfDeadJobs: a dead letter is not delayed again, and a retry restores the headers that it has replaced.
+func TestOwnHeadersOfDeadJobs(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t, "")
+	const own = `"headers":{"leat-delay-ms":"1000","Leat-Reason":"mine","leat-offset":"77","leat-original-x":"y"}`
+	w.produce("envelope=1", `{"value":"a",`+own+`}`)
+	w.after(1000).gets("a@0#1")
+	w.nack("a", `,"give_up":true,"reason":"theirs"`)
+	w.wantPart("/broker/queue/t.g.dead/audit", `"leat-offset":"0","leat-attempts":"1","leat-reason":"theirs"}`)
+	w.retry(1)
+	w.wantPart(queuePath, own)
+}

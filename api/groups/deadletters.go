@@ -1,12 +1,14 @@
 package groups
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -26,6 +28,14 @@ const (
 	attemptsHeader  = "leat-attempts"
 	reasonHeader    = "leat-reason"
 )
+
+// originalPrefix is put before the names of a job's own headers that would mean something else in its dead letter.
+const originalPrefix = "leat-original-"
+
+// describesLetter reports whether a header, whose name is in lower case, is one that Bury adds.
+func describesLetter(name string) bool {
+	return name == partitionHeader || name == offsetHeader || name == attemptsHeader || name == reasonHeader
+}
 
 const (
 	// runMs is how long the documents of this file are kept in log time. It is longer than any lease.
@@ -131,12 +141,20 @@ func (d *DeadLetters) appendLetters(
 
 func (f *Failed) letter() (block log.Block) {
 	r := f.Record
+	r.Headers = nil
+	for name, value := range f.Record.Headers.All() {
+		lower := strings.ToLower(string(name))
+		if describesLetter(lower) || lower == work.DelayHeader || strings.HasPrefix(lower, originalPrefix) {
+			name = append([]byte(originalPrefix), name...)
+		}
+		r.Headers = r.Headers.Append(name, value)
+	}
 	for _, h := range [...][2]string{
 		{partitionHeader, fmt.Sprint(f.Job.Partition)}, {offsetHeader, fmt.Sprint(f.Job.Offset)},
 		{attemptsHeader, fmt.Sprint(f.Attempts)}, {reasonHeader, f.Reason},
 	} {
 		if h[1] != "" {
-			r.Headers = r.Headers.Set([]byte(h[0]), []byte(h[1]))
+			r.Headers = r.Headers.Append([]byte(h[0]), []byte(h[1]))
 		}
 	}
 	block.AddRecord(&r)
@@ -349,10 +367,8 @@ func (d *DeadLetters) putBack(
 func Restored(letter log.Record, offset log.Offset) log.Record {
 	var own log.Headers
 	for name, value := range letter.Headers.All() {
-		switch string(name) {
-		case partitionHeader, offsetHeader, attemptsHeader, reasonHeader:
-		default:
-			own = own.Append(name, value)
+		if !describesLetter(string(name)) {
+			own = own.Append(bytes.TrimPrefix(name, []byte(originalPrefix)), value)
 		}
 	}
 	letter.Offset, letter.Headers = offset, own
