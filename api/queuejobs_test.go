@@ -278,3 +278,24 @@ func TestOwnHeadersOfDeadJobs(t *testing.T) {
 	w.retry(1)
 	w.wantPart(queuePath, own)
 }
+
+func TestRetryPassesLettersOfOtherQueues(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t, `{"dead_topic":"failed"}`)
+	w.produce("", "a")
+	w.gets("a@0#1")
+	w.nack("a", `,"give_up":true`)
+	w.want(200, "", "PUT", queuePath, `{}`)
+	w.want(200, "", "PUT", "/broker/queue/t/other", `{"dead_topic":"failed"}`)
+	w.want(200, `{"ok":true,"retried":0,"left":0}`, "POST", "/broker/retry", `{"topic":"t","group":"other"}`)
+
+	// These two have the same dead topic by default.
+	for _, q := range [][2]string{{"a.b", "c"}, {"a", "b.c"}} {
+		w.want(200, "", "POST", "/broker/topics", fmt.Sprintf(`{"name":%q,"partitions":1}`, q[0]))
+		w.want(200, "", "POST", "/broker/topics/"+q[0]+"/produce", "x")
+		w.wantPart("/broker/queue/"+q[0]+"/"+q[1], `"count":1`)
+		queue := fmt.Sprintf(`{"topic":%q,"group":%q`, q[0], q[1])
+		w.want(200, "", "POST", "/broker/nack", queue+`,"give_up":true,"records":[{"partition":0,"offset":0}]}`)
+		w.want(200, `{"ok":true,"retried":1,"left":0}`, "POST", "/broker/retry", queue+`}`)
+	}
+}

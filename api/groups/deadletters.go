@@ -27,6 +27,7 @@ const (
 	offsetHeader    = "leat-offset"
 	attemptsHeader  = "leat-attempts"
 	reasonHeader    = "leat-reason"
+	queueHeader     = "leat-queue" // see queueName
 )
 
 // originalPrefix is put before the names of a job's own headers that would mean something else in its dead letter.
@@ -34,8 +35,12 @@ const originalPrefix = "leat-original-"
 
 // describesLetter reports whether a header, whose name is in lower case, is one that Bury adds.
 func describesLetter(name string) bool {
-	return name == partitionHeader || name == offsetHeader || name == attemptsHeader || name == reasonHeader
+	return slices.Contains([]string{partitionHeader, offsetHeader, attemptsHeader, reasonHeader, queueHeader}, name)
 }
+
+// queueName identifies a queue in its dead letters, because a dead topic can pass to another queue, and the defaults of
+// a.b/c and a/b.c are equal. Letters lack it if the name of their topic is enough.
+func queueName(topic, group string) string { return topic + "/" + group }
 
 const (
 	// runMs is how long the documents of this file are kept in log time. It is longer than any lease.
@@ -110,7 +115,10 @@ func (d *DeadLetters) appendLetters(
 	ctx context.Context, topic bus.Topic, group, dead string, failed []Failed,
 ) (err error) {
 	var appends errgroup.Group
-	var run string
+	var run, queue string
+	if dead != topic.Name+"."+group+".dead" || strings.Contains(topic.Name+group, ".") {
+		queue = queueName(topic.Name, group)
+	}
 	for i, f := range failed {
 		if i == 0 || f.Job.Partition != failed[i-1].Job.Partition {
 			if run, err = d.run(ctx, topic, f.Job.Partition, group); err != nil {
@@ -123,7 +131,7 @@ func (d *DeadLetters) appendLetters(
 		}
 		queued := make(chan struct{})
 		a := bus.Append{
-			Topic: dead, Partition: bus.AnyPartition, Block: f.letter(), IdempotencyKey: key,
+			Topic: dead, Partition: bus.AnyPartition, Block: f.letter(queue), IdempotencyKey: key,
 			Queued: sync.OnceFunc(func() { close(queued) }),
 		}
 		appends.Go(func() error {
@@ -139,7 +147,7 @@ func (d *DeadLetters) appendLetters(
 	return cmp.Or(appends.Wait(), err)
 }
 
-func (f *Failed) letter() (block log.Block) {
+func (f *Failed) letter(queue string) (block log.Block) {
 	r := f.Record
 	r.Headers = nil
 	for name, value := range f.Record.Headers.All() {
@@ -150,7 +158,7 @@ func (f *Failed) letter() (block log.Block) {
 		r.Headers = r.Headers.Append(name, value)
 	}
 	for _, h := range [...][2]string{
-		{partitionHeader, fmt.Sprint(f.Job.Partition)}, {offsetHeader, fmt.Sprint(f.Job.Offset)},
+		{queueHeader, queue}, {partitionHeader, fmt.Sprint(f.Job.Partition)}, {offsetHeader, fmt.Sprint(f.Job.Offset)},
 		{attemptsHeader, fmt.Sprint(f.Attempts)}, {reasonHeader, f.Reason},
 	} {
 		if h[1] != "" {
@@ -281,13 +289,17 @@ func (d *DeadLetters) retry(
 			next = max(next, frames.Next()) // past hidden records
 			break
 		}
+		next = r.Offset + 1
+		if queue, ok := r.Headers.Get([]byte(queueHeader)); ok && string(queue) != queueName(topic.Name, group) {
+			continue
+		}
 		target, e := d.origin(&r, topic), work.EntryOf(&r)
 		e.DueMs, e.Letter = 0, work.Letter{Topic: dead.ID, Partition: partition, Offset: r.Offset}
 		text, _ := r.Headers.Get([]byte(offsetHeader))
 		if n, err := strconv.ParseUint(string(text), 10, 62); err == nil {
 			e.Offset = log.Offset(n)
 		}
-		targets[target], next = append(targets[target], e), r.Offset+1
+		targets[target] = append(targets[target], e)
 	}
 	if err := cursor.Err(); err != nil {
 		return 0, 0, err
