@@ -299,3 +299,10 @@ func TestRetryPassesLettersOfOtherQueues(t *testing.T) {
 		w.want(200, `{"ok":true,"retried":1,"left":0}`, "POST", "/broker/retry", queue+`}`)
 	}
 }
+
+func TestCompactedDeadTopic(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t, "")
+	w.want(200, "", "POST", "/broker/topics", `{"name":"latest","compact":true}`)
+	w.wantError(400, "invalid_member", "PUT", queuePath, `{"dead_topic":"latest"}`)
+}

@@ -60,7 +60,7 @@ func (h *queueHandler) configure(req *transport.Request, o *transport.Object) (a
 		return bus.CheckQueues(h.node, a.Topic, all)
 	}
 	own, _ := h.node.Settings(a.Topic) // the topic may be missing
-	if err := cmp.Or(set(&own), h.checkUnused(&a)); err != nil {
+	if err := cmp.Or(set(&own), h.checkUnused(&a), h.checkUncompacted(a.Queue.DeadTopic)); err != nil {
 		return a, err
 	}
 	for _, t := range []bus.Topic{
@@ -106,6 +106,14 @@ func (h *queueHandler) checkUnused(a *configuredQueue) error {
 		if s, err := h.node.QueueStatus(q.Partition(0)); err != nil || s.Begun {
 			return cmp.Or(err, bus.DeadTopicTaken(a.Queue.DeadTopic))
 		}
+	}
+	return nil
+}
+
+// checkUncompacted refuses a dead topic that would keep one letter of each key, and take none without a key.
+func (h *queueHandler) checkUncompacted(dead string) error {
+	if policy, err := h.node.Retention(dead); err == nil && policy.Cleanup.Compacts() { // the topic may be missing
+		return bus.InvalidQueue("dead_topic", "cannot be %q, because compaction would remove dead letters", dead)
 	}
 	return nil
 }
