@@ -198,7 +198,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Return leased records, to be leased again.
+         * Return leased records to be leased again, or give them up.
          * @description Needs a token with the scope consume, unless the server has no tokens.
          */
         post: operations["post_broker_nack"];
@@ -240,8 +240,16 @@ export interface paths {
          * @description Needs a token with the scope consume, unless the server has no tokens.
          */
         get: operations["get_broker_queue_topic_group"];
-        put?: never;
-        post?: never;
+        /**
+         * Replace the settings of a work queue.
+         * @description Needs a token with the scope admin, unless the server has no tokens.
+         */
+        put: operations["put_broker_queue_topic_group"];
+        /**
+         * Acknowledge records, and lease the next ones.
+         * @description Needs a token with the scope consume, unless the server has no tokens.
+         */
+        post: operations["post_broker_queue_topic_group"];
         delete?: never;
         options?: never;
         head?: never;
@@ -278,7 +286,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Put the dead letters of a queue back into its topic.
+         * Make the dead letters of a queue its jobs again.
          * @description Needs a token with the scope consume, unless the server has no tokens.
          */
         post: operations["post_broker_retry"];
@@ -374,7 +382,7 @@ export interface paths {
         options?: never;
         head?: never;
         /**
-         * Add partitions to a topic.
+         * Add partitions to a topic, or change its settings.
          * @description Needs a token with the scope admin, unless the server has no tokens.
          */
         patch: operations["patch_broker_topics_topic"];
@@ -901,6 +909,24 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/hooks/{topic}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Append a webhook, which has a signature instead of a token. */
+        post: operations["post_hooks_topic"];
+        delete?: never;
+        /** Allow a sender of CloudEvents to call the hook. */
+        options: operations["options_hooks_topic"];
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/kv": {
         parameters: {
             query?: never;
@@ -1099,6 +1125,66 @@ export interface paths {
         get: operations["get_openapi_json"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/otlp/{prefix}/v1/logs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Append the logs of OTLP to PREFIX.logs.
+         * @description Needs a token with the scope produce, unless the server has no tokens.
+         */
+        post: operations["post_otlp_prefix_v1_logs"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/otlp/{prefix}/v1/metrics": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Append the data points of OTLP to PREFIX.metrics.
+         * @description Needs a token with the scope produce, unless the server has no tokens.
+         */
+        post: operations["post_otlp_prefix_v1_metrics"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/otlp/{prefix}/v1/traces": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Append the spans of OTLP to PREFIX.traces.
+         * @description Needs a token with the scope produce, unless the server has no tokens.
+         */
+        post: operations["post_otlp_prefix_v1_traces"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1391,6 +1477,26 @@ export interface paths {
          * @description Needs a token with the scope query, unless the server has no tokens.
          */
         post: operations["post_queries_query_resume"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/queries/{query}/retry": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Send the rows that the sink of a query has refused once more.
+         * @description Needs a token with the scope query, unless the server has no tokens.
+         */
+        post: operations["post_queries_query_retry"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1898,6 +2004,66 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/logs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Append the logs of OTLP to otel.logs.
+         * @description Needs a token with the scope produce, unless the server has no tokens.
+         */
+        post: operations["post_v1_logs"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/metrics": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Append the data points of OTLP to otel.metrics.
+         * @description Needs a token with the scope produce, unless the server has no tokens.
+         */
+        post: operations["post_v1_metrics"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/traces": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Append the spans of OTLP to otel.traces.
+         * @description Needs a token with the scope produce, unless the server has no tokens.
+         */
+        post: operations["post_v1_traces"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
 }
 export type webhooks = Record<string, never>;
 export interface components {
@@ -2318,13 +2484,14 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
-                    group: string;
-                    records: {
+                    group?: string | null;
+                    receipts?: string[] | null;
+                    records?: {
                         attempt?: number | null;
                         offset: number;
                         partition: number;
-                    }[];
-                    topic: string;
+                    }[] | null;
+                    topic?: string | null;
                 };
             };
         };
@@ -2610,14 +2777,15 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
-                    group: string;
+                    group?: string | null;
                     lease_ms?: number | null;
-                    records: {
+                    receipts?: string[] | null;
+                    records?: {
                         attempt?: number | null;
                         offset: number;
                         partition: number;
-                    }[];
-                    topic: string;
+                    }[] | null;
+                    topic?: string | null;
                 };
             };
         };
@@ -2774,18 +2942,21 @@ export interface operations {
             content: {
                 "application/json": {
                     delay_ms?: number | null;
-                    group: string;
-                    records: {
+                    give_up?: boolean | null;
+                    group?: string | null;
+                    reason?: string | null;
+                    receipts?: string[] | null;
+                    records?: {
                         attempt?: number | null;
                         offset: number;
                         partition: number;
-                    }[];
-                    topic: string;
+                    }[] | null;
+                    topic?: string | null;
                 };
             };
         };
         responses: {
-            /** @description Return leased records, to be leased again. */
+            /** @description Return leased records to be leased again, or give them up. */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -2904,6 +3075,7 @@ export interface operations {
                 };
                 content: {
                     "application/json": {
+                        blocked?: string;
                         count: number;
                         held_by?: {
                             deadline_ms: number;
@@ -2923,13 +3095,150 @@ export interface operations {
                             offset: number;
                             partition: number;
                             reason?: string;
+                            receipt: string;
                             text?: string;
                             time_ms?: number;
                             value?: unknown | null;
                             value_b64?: string;
                         }[];
                         past_end?: number;
+                        settled?: number;
+                        skipped?: number;
                         stale?: components["schemas"]["Stale"];
+                        warnings?: string[];
+                    };
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    put_broker_queue_topic_group: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                topic: string;
+                group: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    backoff_ms?: number[] | null;
+                    dead_topic?: string | null;
+                    lease_ms?: number | null;
+                    max_attempts?: number | null;
+                    ordered?: boolean | null;
+                };
+            };
+        };
+        responses: {
+            /** @description Replace the settings of a work queue. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        group: string;
+                        /** @constant */
+                        ok: true;
+                        queue: {
+                            backoff_ms: number[];
+                            dead_topic: string;
+                            lease_ms: number;
+                            max_attempts: number;
+                            ordered: boolean;
+                        };
+                        topic: string;
+                    };
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    post_broker_queue_topic_group: {
+        parameters: {
+            query?: {
+                start?: "earliest" | "latest";
+                limit?: number;
+                encoding?: "b64" | "text";
+                decode?: "0" | "1" | "false" | "true";
+                time?: "0" | "1" | "false" | "true";
+                wait_ms?: number;
+                lease_ms?: number;
+                max_attempts?: number;
+            };
+            header?: never;
+            path: {
+                topic: string;
+                group: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    ack?: string[] | null;
+                };
+            };
+        };
+        responses: {
+            /** @description Acknowledge records, and lease the next ones. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        blocked?: string;
+                        count: number;
+                        held_by?: {
+                            deadline_ms: number;
+                            partition: number;
+                            records: number;
+                            started_ms: number;
+                            transactional_id: string;
+                        }[];
+                        messages: {
+                            attempt: number;
+                            deleted?: boolean;
+                            headers?: {
+                                [key: string]: string;
+                            };
+                            key?: unknown;
+                            key_b64?: string;
+                            offset: number;
+                            partition: number;
+                            reason?: string;
+                            receipt: string;
+                            text?: string;
+                            time_ms?: number;
+                            value?: unknown | null;
+                            value_b64?: string;
+                        }[];
+                        past_end?: number;
+                        settled?: number;
+                        skipped?: number;
+                        stale?: components["schemas"]["Stale"];
+                        warnings?: string[];
                     };
                 };
             };
@@ -3014,7 +3323,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Put the dead letters of a queue back into its topic. */
+            /** @description Make the dead letters of a queue its jobs again. */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -3168,9 +3477,19 @@ export interface operations {
             content: {
                 "application/json": {
                     compact?: boolean | null;
+                    enforce_schema?: boolean | null;
+                    key_field?: (string | false) | null;
                     key_hash?: string | null;
                     name: string;
                     partitions?: number | null;
+                    webhook?: ({
+                        headers?: string[] | null;
+                        id?: string | null;
+                        secret_env?: string[] | null;
+                        signature?: string | null;
+                        signed?: string | null;
+                        time?: string | null;
+                    } | false) | null;
                 };
             };
         };
@@ -3182,11 +3501,21 @@ export interface operations {
                 };
                 content: {
                     "application/json": {
+                        enforce_schema?: boolean;
+                        key_field?: string;
                         /** @constant */
                         ok: true;
                         partitions: number;
                         topic: string;
                         warnings?: string[];
+                        webhook?: {
+                            headers?: string[];
+                            id?: string;
+                            secret_env: string[];
+                            signature?: string;
+                            signed?: string;
+                            time?: string;
+                        };
                     };
                 };
             };
@@ -3244,6 +3573,8 @@ export interface operations {
                             } | null;
                             tiered_bytes: number;
                         }[];
+                        enforce_schema?: boolean;
+                        key_field?: string;
                         key_hash: string;
                         local_bytes: number;
                         local_ms: number;
@@ -3256,6 +3587,14 @@ export interface operations {
                         tier: boolean;
                         topic: string;
                         ttl_ms: number;
+                        webhook?: {
+                            headers?: string[];
+                            id?: string;
+                            secret_env: string[];
+                            signature?: string;
+                            signed?: string;
+                            time?: string;
+                        };
                     };
                 };
             };
@@ -3321,23 +3660,43 @@ export interface operations {
         requestBody: {
             content: {
                 "application/json": {
-                    partitions: number;
+                    enforce_schema?: boolean | null;
+                    key_field?: (string | false) | null;
+                    partitions?: number | null;
+                    webhook?: ({
+                        headers?: string[] | null;
+                        id?: string | null;
+                        secret_env?: string[] | null;
+                        signature?: string | null;
+                        signed?: string | null;
+                        time?: string | null;
+                    } | false) | null;
                 };
             };
         };
         responses: {
-            /** @description Add partitions to a topic. */
+            /** @description Add partitions to a topic, or change its settings. */
             200: {
                 headers: {
                     [name: string]: unknown;
                 };
                 content: {
                     "application/json": {
+                        enforce_schema?: boolean;
+                        key_field?: string;
                         /** @constant */
                         ok: true;
                         partitions: number;
                         topic: string;
                         warnings: string[];
+                        webhook?: {
+                            headers?: string[];
+                            id?: string;
+                            secret_env: string[];
+                            signature?: string;
+                            signed?: string;
+                            time?: string;
+                        };
                     };
                 };
             };
@@ -3422,6 +3781,7 @@ export interface operations {
                             partitions: {
                                 attempts?: number;
                                 committed_offset: number | null;
+                                delayed?: number;
                                 held_by?: {
                                     deadline_ms: number;
                                     partition: number;
@@ -3434,7 +3794,15 @@ export interface operations {
                                 member?: string | null;
                                 next_offset: number;
                                 partition: number;
+                                skipped?: number;
                             }[];
+                            queue?: {
+                                backoff_ms: number[];
+                                dead_topic: string;
+                                lease_ms: number;
+                                max_attempts: number;
+                                ordered: boolean;
+                            };
                         }[];
                         next_after: string | null;
                         /** @constant */
@@ -3502,6 +3870,7 @@ export interface operations {
                 mode?: "sealed" | "rocket";
                 acks?: "async" | "majority" | "all";
                 subject?: string;
+                delay_ms?: number;
                 message?: string;
                 ignore_unknown?: "0" | "1" | "false" | "true";
             };
@@ -3541,7 +3910,7 @@ export interface operations {
         parameters: {
             query?: {
                 encoding?: "b64" | "text";
-                envelope?: "0" | "1" | "false" | "true";
+                envelope?: "0" | "1" | "false" | "true" | "cloudevents";
                 repartition?: "0" | "1" | "false" | "true";
                 file?: string;
                 text?: string;
@@ -3550,6 +3919,7 @@ export interface operations {
                 separator?: string;
                 header_line?: number;
                 skip_line?: string;
+                rows?: string;
                 partition?: number;
                 key?: string;
                 idempotency_key?: string;
@@ -3558,6 +3928,7 @@ export interface operations {
                 mode?: "sealed" | "rocket";
                 acks?: "async" | "majority" | "all";
                 subject?: string;
+                delay_ms?: number;
                 message?: string;
                 ignore_unknown?: "0" | "1" | "false" | "true";
             };
@@ -4765,6 +5136,93 @@ export interface operations {
             };
         };
     };
+    post_hooks_topic: {
+        parameters: {
+            query?: {
+                rows?: string;
+            };
+            header?: never;
+            path: {
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/octet-stream": unknown;
+            };
+        };
+        responses: {
+            /** @description Append a webhook, which has a signature instead of a token. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        challenge?: string;
+                        count?: number;
+                        duplicate?: boolean;
+                        /** @constant */
+                        ok?: true;
+                    };
+                };
+            };
+            /** @description The header webhook-challenge is answered. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    options_hooks_topic: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Allow a sender of CloudEvents to call the hook. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        challenge?: string;
+                        count?: number;
+                        duplicate?: boolean;
+                        /** @constant */
+                        ok?: true;
+                    };
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
     get_kv: {
         parameters: {
             query?: {
@@ -5341,6 +5799,150 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    post_otlp_prefix_v1_logs: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                prefix: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": Record<string, never>;
+                "application/x-protobuf": unknown;
+            };
+        };
+        responses: {
+            /** @description Append the logs of OTLP to PREFIX.logs. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        partialSuccess?: {
+                            errorMessage: string;
+                            rejectedDataPoints?: string;
+                            rejectedLogRecords?: string;
+                            rejectedSpans?: string;
+                        };
+                    };
+                    "application/x-protobuf": string;
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        code: number;
+                        message: string;
+                    };
+                    "application/x-protobuf": unknown;
+                };
+            };
+        };
+    };
+    post_otlp_prefix_v1_metrics: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                prefix: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": Record<string, never>;
+                "application/x-protobuf": unknown;
+            };
+        };
+        responses: {
+            /** @description Append the data points of OTLP to PREFIX.metrics. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        partialSuccess?: {
+                            errorMessage: string;
+                            rejectedDataPoints?: string;
+                            rejectedLogRecords?: string;
+                            rejectedSpans?: string;
+                        };
+                    };
+                    "application/x-protobuf": string;
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        code: number;
+                        message: string;
+                    };
+                    "application/x-protobuf": unknown;
+                };
+            };
+        };
+    };
+    post_otlp_prefix_v1_traces: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                prefix: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": Record<string, never>;
+                "application/x-protobuf": unknown;
+            };
+        };
+        responses: {
+            /** @description Append the spans of OTLP to PREFIX.traces. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        partialSuccess?: {
+                            errorMessage: string;
+                            rejectedDataPoints?: string;
+                            rejectedLogRecords?: string;
+                            rejectedSpans?: string;
+                        };
+                    };
+                    "application/x-protobuf": string;
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        code: number;
+                        message: string;
+                    };
+                    "application/x-protobuf": unknown;
                 };
             };
         };
@@ -6094,6 +6696,43 @@ export interface operations {
                         name: string;
                         /** @constant */
                         ok: true;
+                        warnings?: string[];
+                    };
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    post_queries_query_retry: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                query: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Send the rows that the sink of a query has refused once more. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @constant */
+                        ok: true;
+                        retried: number;
+                        unprocessed: number;
                         warnings?: string[];
                     };
                 };
@@ -7339,6 +7978,144 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    post_v1_logs: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": Record<string, never>;
+                "application/x-protobuf": unknown;
+            };
+        };
+        responses: {
+            /** @description Append the logs of OTLP to otel.logs. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        partialSuccess?: {
+                            errorMessage: string;
+                            rejectedDataPoints?: string;
+                            rejectedLogRecords?: string;
+                            rejectedSpans?: string;
+                        };
+                    };
+                    "application/x-protobuf": string;
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        code: number;
+                        message: string;
+                    };
+                    "application/x-protobuf": unknown;
+                };
+            };
+        };
+    };
+    post_v1_metrics: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": Record<string, never>;
+                "application/x-protobuf": unknown;
+            };
+        };
+        responses: {
+            /** @description Append the data points of OTLP to otel.metrics. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        partialSuccess?: {
+                            errorMessage: string;
+                            rejectedDataPoints?: string;
+                            rejectedLogRecords?: string;
+                            rejectedSpans?: string;
+                        };
+                    };
+                    "application/x-protobuf": string;
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        code: number;
+                        message: string;
+                    };
+                    "application/x-protobuf": unknown;
+                };
+            };
+        };
+    };
+    post_v1_traces: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": Record<string, never>;
+                "application/x-protobuf": unknown;
+            };
+        };
+        responses: {
+            /** @description Append the spans of OTLP to otel.traces. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        partialSuccess?: {
+                            errorMessage: string;
+                            rejectedDataPoints?: string;
+                            rejectedLogRecords?: string;
+                            rejectedSpans?: string;
+                        };
+                    };
+                    "application/x-protobuf": string;
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        code: number;
+                        message: string;
+                    };
+                    "application/x-protobuf": unknown;
                 };
             };
         };

@@ -1,4 +1,4 @@
-import{D as ee,H,K as te,P as re,Y as i,Z as a,ct as o,k,q}from"./index-Bd7jCC2b.js";import{E,_,a as d,f as e,g as t,h as n,i as p,l as ne,n as r,o as ie,s,t as ae,u as oe,v as se,y}from"./dist-DyOjD893.js";var ce=`
+import{D as ee,H,K as te,P as re,Y as i,Z as a,ct as o,k,q}from"./index-CevCoq1Q.js";import{E,_,a as d,f as e,g as t,h as n,i as p,l as ne,n as r,o as ie,s,t as ae,u as oe,v as se,y}from"./dist-DzfwSGGj.js";var ce=`
   SELECT CASE nspname WHEN 'public' THEN '' ELSE nspname || '.' END || relname AS name, c.oid::regclass AS sql,
     nspname AS schema, relname AS relation,
     CASE relkind WHEN 'r' THEN 'table' WHEN 'v' THEN 'view' ELSE 'query' END AS kind
