@@ -12,7 +12,8 @@ import (
 
 // readJSON yields the events of a body in the JSON format. It has any number of events and arrays of events.
 func readJSON(body []byte, yield func(Event, error) bool) error {
-	d := jsontext.NewDecoder(bytes.NewBuffer(body)) // it reads a Buffer in place
+	// The decoder reads a Buffer in place. It accepts what binary mode accepts as data; readEvent checks the rest.
+	d := jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	for {
 		token, err := d.ReadToken()
 		switch {
@@ -52,11 +53,15 @@ func readEvent(d *jsontext.Decoder, body []byte) (e Event, _ error) {
 		end := int(d.InputOffset())
 		value = body[end-len(value) : end : end] // the decoder's slice is valid only until its next call
 		switch {
+		case name == "data" && data != nil, name == "data_base64" && encoded != nil:
+			return e, fmt.Errorf("%q is given twice", name)
 		case name == "data":
 			data = value
 		case value.Kind() == 'n':
 		case value.Kind() == '{' || value.Kind() == '[':
 			return e, fmt.Errorf("%.80q is not a string, a number or a boolean", name)
+		case !value.IsValid():
+			return e, fmt.Errorf("the attribute %.80q is not UTF-8", name)
 		case name == "data_base64":
 			encoded = value
 		default:
@@ -93,12 +98,12 @@ func (e *Event) setData(data, encoded jsontext.Value) (err error) {
 	return nil
 }
 
-// textOf returns the content of a valid string, and the JSON of any other value.
+// textOf returns the content of a string, and the JSON of any other value.
 func textOf(value jsontext.Value) []byte {
 	if value.Kind() != '"' {
 		return value
 	}
-	text, _ := jsontext.AppendUnquote(nil, value) // the decoder has validated it
+	text, _ := jsontext.AppendUnquote(nil, value) // it replaces what is not UTF-8
 	return text
 }
 
