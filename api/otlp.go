@@ -135,6 +135,9 @@ func refuseExport(req *transport.Request, f *fault.Error) error {
 	case http.StatusInsufficientStorage, http.StatusRequestTimeout, http.StatusTemporaryRedirect:
 		status = http.StatusServiceUnavailable
 	}
+	if f.Code == "unknown_subject" { // as between deleting an enforced subject and registering it again
+		status = http.StatusServiceUnavailable
+	}
 	if status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests {
 		req.SetHeader("Retry-After", "1")
 	}

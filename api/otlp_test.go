@@ -130,6 +130,25 @@ func TestOTLPErrors(t *testing.T) {
 	}
 }
 
+// Exporters would drop their items after the 404 that other producers get.
+func TestOTLPIsRetriedWhileTheSubjectIsMissing(t *testing.T) {
+	t.Parallel()
+	s := serve(t, func(c *Config) { c.AutoCreate = true })
+	const subject, schema = "/subjects/otel.logs-value", `{"schemaType":"JSON","schema":"{\"type\":\"object\"}"}`
+	s.want(200, "", "POST", subject+"/versions", schema)
+	s.want(200, "", "POST", "/broker/topics", `{"name":"otel.logs","enforce_schema":true}`)
+	s.want(200, "", "DELETE", subject, "")
+	a := s.do("POST", "/v1/logs", strings.NewReader(otlpLogs("{}")), jsonHeader)
+	if a.status != 503 || a.header.Get("Retry-After") == "" || !strings.Contains(a.body, "unknown_subject") {
+		t.Errorf("got %+v", a)
+	}
+	s.want(200, "", "POST", subject+"/versions", schema)
+	s.want(200, "{}", "POST", "/v1/logs", otlpLogs("{}"), jsonHeader)
+	if n := s.recordsIn("otel.logs"); n != 1 {
+		t.Errorf("the topic has %d records", n)
+	}
+}
+
 // TestOTLPIsForwarded: a node that would redirect other writes forwards these.
 func TestOTLPIsForwarded(t *testing.T) {
 	t.Parallel()
