@@ -27,7 +27,7 @@ func (c *Consumers) exchangeInWindows(ctx context.Context, t *state.Topic, e *sh
 		settle := proposal.Settle{ID: e.ID(e.Ended[0].Partition), Outcome: e.Outcome}
 		switch e.Outcome {
 		case work.GivenUp:
-			return feature.V08.Require(feature.Jobs)
+			return feature.Oldest.Require(feature.Jobs)
 		case work.Extended:
 			settle.Outcome = work.Failed
 		case work.Deleted:
