@@ -23,3 +23,16 @@ func TestApplyQueues(t *testing.T) {
 	d.want(0, "the settings of the queue say 5", "queue", "take", "jobs", "other", "--attempts", "1")
 	d.want(0, "dead letters go to failed", "queue", "set", "jobs", "third", "--dead-topic", "failed")
 }
+
+// TestOrderedQueueKeepsItsPartitions: in a new partition, a job would run beside an earlier one of its key.
+func TestOrderedQueueKeepsItsPartitions(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	d.write("topics/jobs.json", `{"partitions":1,"queues":{"mail":{"ordered":true}}}`)
+	d.want(0, "applied", "apply", "DIR")
+	d.write("topics/jobs.json", `{"partitions":2,"queues":{"mail":{"ordered":true}}}`)
+	d.want(1, `would break ordered queue "mail"`, "apply", "DIR")
+	d.want(0, "applied", "apply", "DIR", "--allow-loss")
+	d.write("topics/jobs.json", `{"partitions":3,"queues":{"mail":{"ordered":false}}}`)
+	d.want(0, "applied", "apply", "DIR")
+}

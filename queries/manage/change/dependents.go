@@ -27,10 +27,30 @@ func (s *Service) CheckTopicDeletion(ctx context.Context, topics ...string) erro
 	return err
 }
 
-// CheckTopicGrowth is like CheckTopicDeletion for adding partitions, which harms only a compacted topic with records.
-// A key then moves to another partition, where its tombstone expires without having removed the old record. So a
-// deleted row returns.
+// CheckTopicGrowth is like CheckTopicDeletion for adding partitions, which moves keys to other partitions.
 func (s *Service) CheckTopicGrowth(ctx context.Context, topic string) error {
+	if err := s.checkGrowthOfTable(ctx, topic); err != nil {
+		return err
+	}
+	groups, err := s.compiler.tables.OrderedQueues(topic)
+	if err != nil {
+		return err
+	}
+	damage := loss.Damage{
+		Action: fmt.Sprintf("adding partitions to topic %q", topic),
+		Remedy: `a key's jobs keep their order only within a partition, so stop the producers, let the workers finish, ` +
+			`and turn "ordered" off for the change`,
+	}
+	for _, group := range groups {
+		damage.Dependents = append(damage.Dependents, fmt.Sprintf("ordered queue %q", group))
+	}
+	_, err = loss.Check(ctx, damage)
+	return err
+}
+
+// checkGrowthOfTable refuses new partitions for a compacted topic with records. In its new partition, the tombstone of
+// a key expires without having removed the old record, so a deleted row returns.
+func (s *Service) checkGrowthOfTable(ctx context.Context, topic string) error {
 	dependents, err := s.usersOf(ctx, []string{topic})
 	if err != nil || dependents == nil {
 		return err

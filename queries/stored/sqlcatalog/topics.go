@@ -3,6 +3,7 @@ package sqlcatalog
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"leat/internal/fault"
 	"leat/internal/howto"
@@ -118,6 +119,21 @@ func (c *Catalog) IsCompacted(topic string) (bool, error) {
 	}
 	own, err := c.config.Settings(topic)
 	return own.Retention.Cleanup.Compacts(), err
+}
+
+// OrderedQueues returns the sorted groups of the topic's work queues that keep an order per key.
+func (c *Catalog) OrderedQueues(topic string) (groups []string, err error) {
+	if c.config.Settings == nil {
+		return nil, nil
+	}
+	own, err := c.config.Settings(topic)
+	for group, q := range own.Queues {
+		if q.Ordered {
+			groups = append(groups, group)
+		}
+	}
+	slices.Sort(groups)
+	return groups, err
 }
 
 // rows estimates the rows of a topic by its offsets.
