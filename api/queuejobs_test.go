@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"leat/internal/testenv"
 )
 
 const queuePath = "/broker/queue/t/g"
@@ -305,4 +307,20 @@ func TestCompactedDeadTopic(t *testing.T) {
 	w := newWorker(t, "")
 	w.want(200, "", "POST", "/broker/topics", `{"name":"latest","compact":true}`)
 	w.wantError(400, "invalid_member", "PUT", queuePath, `{"dead_topic":"latest"}`)
+}
+
+// TestWorkersTakeTurns: a worker that comes while another one waits acknowledges its jobs, and gets no earlier job than
+// that one.
+func TestWorkersTakeTurns(t *testing.T) {
+	t.Parallel()
+	w := newWorker(t, `{"ordered":true}`)
+	w.produce("key=k", "a", "b")
+	w.gets("a@0#1")
+	first := make(chan answer)
+	go func() { first <- w.do("GET", queuePath+"?limit=1&wait_ms=30000", http.NoBody) }()
+	testenv.Eventually(t, "the first worker waits", func() bool { return w.node.waits.Load() > 0 })
+	w.want(200, `{"messages":[],"count":0,"settled":1}`, "POST", queuePath+"?wait_ms=200", `{"ack":`+w.list("a")+`}`)
+	if a := <-first; !strings.Contains(a.body, `"value":"b"`) {
+		t.Errorf("the first worker got %s", a.body)
+	}
 }
