@@ -127,7 +127,7 @@ func groupTrials() []routeTrial {
 		{request: "GET /broker/topics/{topic}/groups", has: "billing"},
 		{request: "POST /broker/retry", body: `{"topic":"flights","group":"billing"}`},
 		{request: "POST /broker/queue/{topic}/{group}?limit=1", body: `{"ack":[]}`, has: `"count":1`},
-		{request: "PUT /broker/queue/{topic}/{group}", body: `{"ordered":true}`, has: `"ordered":true`},
+		{request: "PUT /broker/queue/{topic}/{group}", body: `{"max_attempts":8}`, has: `"max_attempts":8`},
 	}
 }
 
@@ -249,6 +249,7 @@ func deletionTrials() []routeTrial {
 		{request: "GET /broker/topics/{topic}", has: `"first_offset":6`},
 		{request: "DELETE /broker/topics/{topic}"},
 		{request: "DELETE /broker/topics/counts"},
+		{request: "DELETE /broker/topics/flights.billing.dead"},
 		{request: "GET /broker/topics/{topic}", status: http.StatusNotFound},
 	}
 }
@@ -282,7 +283,7 @@ func checkRoutesAreTried(t *testing.T, url string) {
 // differ from run to run.
 func tryRoutes(t *testing.T, url string, header http.Header) (answers []notedAnswer) {
 	t.Helper()
-	volatile := regexp.MustCompile(`_(ms|us)$|^(id|topic_id|batch_id|cas|version|run|busy|checkpoint)$`)
+	volatile := regexp.MustCompile(`_(ms|us)$|^(id|topic_id|batch_id|cas|version|run|busy|checkpoint|receipt)$`)
 	var schema struct{ ID json.Number }
 	for _, trial := range routeTrials() {
 		var body []byte

@@ -146,6 +146,7 @@ func TestJoinedTablesInSinks(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		customer("2", `{"city":"Bonn"}`)
 		m.wantResults(rome("a"), rome("b"), oslo, bonn)
+		synctest.Wait() // the webhook gets the lone row at once, and the next ones together after a second
 		customer("1", "")
 		writeChange(t, b, "b", `{"customer":"2"}`)
 		time.Sleep(3 * time.Second)
@@ -162,7 +163,7 @@ func TestJoinedTablesInSinks(t *testing.T) {
 			t.Errorf("after the rebuild, the view has %s and %s", b, c)
 		}
 		m.stop()
-		want := "[" + rome("a") + "," + rome("b") + "," + oslo + "]\n[" + bonn + `,{"id":"a","city":null,"withdrawn":true},` + moved + "]"
+		want := "[" + rome("a") + "," + rome("b") + "," + oslo + "]\n[" + bonn + "]\n" + `[{"id":"a","city":null,"withdrawn":true},` + moved + "]"
 		if got := strings.Join(hook.text, "\n"); got != want {
 			t.Errorf("the webhook got %s", got)
 		}
