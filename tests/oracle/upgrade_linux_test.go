@@ -69,6 +69,9 @@ func TestEditsAfterAnUpgrade(t *testing.T) {
 			all.Wait()
 		}
 		process.Kill()
+		if t.Failed() {
+			t.Logf("the log of the node:\n%s", process.Logs)
+		}
 		program, step = nodetest.Tested, changeAfterKill
 	}
 	tally.check(t, cases, []string{"an added aggregate", keptState + " between rows", replacement + " between rows"})
