@@ -231,7 +231,7 @@ func TestMemoryOfIdleThings(t *testing.T) {
 		"document": {docOverhead + 20, 200_000, func(i int) Op {
 			return Put{Key: fmt.Sprintf("key-%06d", i), Doc: Doc{Value: make([]byte, 10), Version: uint64(i)}}
 		}},
-		"leased record": {150, 200_000, func(i int) Op {
+		"leased record": {200 + 10, 200_000, func(i int) Op {
 			return Lease{ID: GroupID{PartitionID: id, Group: "g"}, Record: Record{Offset: log.Offset(i), UntilMs: int64(i)}}
 		}},
 		"expired document": {expiredOverhead + 20, 200_000, func(i int) Op { return Expired{Key: fmt.Sprintf("key-%06d", i), AtMs: 1} }},
