@@ -275,7 +275,7 @@ func TestProgress(t *testing.T) {
 		})
 	}
 	got, err := Do(t.Context(), absent(t, s.answer), Progress(0))
-	if err != nil || got.Topics[1] != 10 || len(got.Groups) != 1 || got.Groups[0] != (GroupProgress{1, "g", 4}) {
+	if err != nil || got.Topics[1] != 10 || len(got.Groups) != 1 || got.Groups[0] != (GroupProgress{Topic: 1, Group: "g", Records: 4}) {
 		t.Errorf("progress %+v, %v", got, err)
 	}
 }

@@ -37,7 +37,9 @@ func TestRepeatedFlags(t *testing.T) {
 	var warnings bytes.Buffer
 	root := commandTree()
 	eachFlag(func(path []string, f *pflag.Flag) {
-		values := map[string][]string{"bool": {"false", "true"}, "duration": {"1s", "2s"}}[f.Value.Type()]
+		values := map[string][]string{
+			"bool": {"false", "true"}, "duration": {"1s", "2s"}, "durationSlice": {"1s", "2s"},
+		}[f.Value.Type()]
 		if values == nil {
 			values = []string{"17", "29"}
 		}
