@@ -63,7 +63,8 @@ var refusalQueries = map[string]string{
 		`"right":{"values":[{"id":1,"k":1},{"id":2,"k":1},{"id":3,"k":9}]}},"select":PAIR`,
 	"arrays of a table": `"tables":{"x":{"columns":{"id":"int","k":"int","list":"int[]"},"key":["id"]}},` +
 		`"sql":"select id, e, 6 / k as v from x, unnest(list) e"`,
-	"reader": `"source":{"query":"writer"},"select":{"k":"k","n":"n"}`,
+	"stream of changes": `"source":{"topic":"changes","envelope":"debezium"},"select":{"id":"id","v":"v + 1"}`,
+	"reader":            `"source":{"query":"writer"},"select":{"k":"k","n":"n"}`,
 }
 
 // forkedQueries read a stage twice, so that their graphs have branches.
@@ -187,6 +188,7 @@ func compareRefusals(r *bankRig, fields string, workers int, forked bool, refuse
 	for _, topic := range topics {
 		r.check(r.CreateTopic(topic, 1))
 	}
+	r.check(r.CreateTopic("changes", 1))
 	r.described = spansTable()
 	// Changes are emitted only when nothing is left to read, so that all runs see the same states of their tables.
 	r.options = Options{Workers: workers, SharedRows: 1, EpochInterval: time.Hour}
@@ -229,6 +231,11 @@ func compareRefusals(r *bankRig, fields string, workers int, forked bool, refuse
 			r.check(r.AppendBlock(topic, 0, refusalRecords(random, 40*round)))
 			synctest.Wait()
 		}
+		var changes log.Block
+		for id, v := range []string{"1", `"text"`, "3"} {
+			changes.Add(nil, fmt.Appendf(nil, `{"op":"c","before":null,"after":{"id":%d,"v":%s}}`, 3*round+id, v))
+		}
+		r.check(r.AppendBlock("changes", 0, changes))
 		time.Sleep(eventtime.MaxTimeCheck)
 		want := plain.outcome(sized, ordered)
 		for i, q := range runs {
