@@ -23,6 +23,9 @@ type filesColumns struct {
 	Misfits parquetfile.Misfits `json:"misfits,omitzero"`
 	// Late has the members that have more columns in later files than in the first one.
 	Late []string `json:"late,omitempty"`
+	// Widens means that the files may be rewritten, see widen.go. It is false if some of them are so old that their
+	// readers could count on them never to change.
+	Widens bool `json:"widens,omitempty"`
 	// Narrow has the members that cannot be widened, because of values in earlier files. See widen.go.
 	Narrow []string `json:"narrow,omitempty"`
 	// Inherited has the columns of the runs in filesRun.Continued, until this run has chosen its own.
@@ -94,6 +97,7 @@ func (t *writer) settle(ctx context.Context, b *fileBatch) error {
 			saved.Late = append(saved.Late, c.Name)
 		}
 	}
+	saved.Widens = saved.Widens || first && len(saved.Continued) == 0
 	saved.Inherited, t.written = nil, now
 	return nil
 }

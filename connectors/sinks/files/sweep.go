@@ -75,6 +75,7 @@ func (t *writer) follow(ctx context.Context) error {
 			slices.Equal(before.partitionBy, t.partitionBy) && old.AddsKey == t.saved.AddsKey {
 			t.saved.Continued, t.saved.Inherited, t.saved.Flawed = runs, &old.Columns, old.flawsByRun()
 			t.saved.HexKeys, t.saved.Adds, t.saved.Before = old.HexKeys, !t.Sink.Changes, old.Before
+			t.saved.Widens = old.Widens
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ func (u *unfitRows) note(row, rest []byte) (isUnfit bool) {
 		return false
 	}
 	codecs.EachPart(rest, func(name, value []byte) {
-		if !u.typed[string(name)] && !slices.Contains(u.writer.saved.Narrow, string(name)) &&
+		if u.writer.saved.Widens && !u.typed[string(name)] && !slices.Contains(u.writer.saved.Narrow, string(name)) &&
 			!slices.Contains(u.writer.partitionBy, string(name)) {
 			member := slices.Concat(codecs.AppendJSONText([]byte("{"), name), []byte(":"), value, []byte("}"))
 			u.isWider = u.wider.WidenNumbers(member) || u.isWider
