@@ -207,6 +207,9 @@ func printJobs(s *cli.Session, jobs []client.Job) error {
 	return s.PrintResponse(body, nil, t.Write)
 }
 
+// minReceiptLength tells receipts from mistyped offsets. Every receipt has a checksum, a topic and a group.
+const minReceiptLength = 12
+
 // newSettleCommand returns one of the queue commands ack, nack and extend. The command passes the leased records that
 // its arguments identify to the callback settle.
 func newSettleCommand(s *cli.Session, name, short, long string,
@@ -221,7 +224,7 @@ func newSettleCommand(s *cli.Session, name, short, long string,
 			var jobs []client.Job
 			for _, text := range args[2:] {
 				partition, offset, isPlace := strings.Cut(text, "/")
-				if _, err := strconv.Atoi(text); !isPlace && err != nil {
+				if !isPlace && len(text) >= minReceiptLength {
 					jobs = append(jobs, client.Job{Receipt: text})
 					continue
 				}
