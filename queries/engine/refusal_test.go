@@ -231,11 +231,7 @@ func compareRefusals(r *bankRig, fields string, workers int, forked bool, refuse
 			r.check(r.AppendBlock(topic, 0, refusalRecords(random, 40*round)))
 			synctest.Wait()
 		}
-		var changes log.Block
-		for id, v := range []string{"1", `"text"`, "3"} {
-			changes.Add(nil, fmt.Appendf(nil, `{"op":"c","before":null,"after":{"id":%d,"v":%s}}`, 3*round+id, v))
-		}
-		r.check(r.AppendBlock("changes", 0, changes))
+		r.check(r.AppendBlock("changes", 0, refusalChanges(3*round)))
 		time.Sleep(eventtime.MaxTimeCheck)
 		want := plain.outcome(sized, ordered)
 		for i, q := range runs {
@@ -288,6 +284,14 @@ func refusalRecords(random *rand.Rand, from int) (b log.Block) {
 		k := random.IntN(4)
 		span := []string{"P1M", "P30D", "PT720H", "P1D"}[k] // the first three are equal
 		b.Add(fmt.Append(nil, id), fmt.Appendf(nil, `{"id":%d,"k":%d,"t":%d,"v":%s,"span":%q,"list":[1,%[1]d]}`, id, k, t, v, span))
+	}
+	return b
+}
+
+// refusalChanges returns three insertions in the envelope of Debezium, with IDs from first on.
+func refusalChanges(first int) (b log.Block) {
+	for i, v := range []string{"1", `"text"`, "3"} {
+		b.Add(nil, fmt.Appendf(nil, `{"op":"c","before":null,"after":{"id":%d,"v":%s}}`, first+i, v))
 	}
 	return b
 }
