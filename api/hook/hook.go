@@ -35,7 +35,7 @@ type Hook struct {
 	signature, time, id place
 	signed              []string // literal texts and placeholders; empty if the header has the secret itself
 	headers             []string
-	secrets             []string // those that this node has, in the order of the setting
+	secrets             []string // values of the secret_env variables that are set on this node, in order
 }
 
 var signedParts = regexp.MustCompile(`\{\w*\}|[^{]+|\{`)

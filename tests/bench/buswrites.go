@@ -134,7 +134,7 @@ func (b *bench) loneRow() error {
 	}
 	var delays latencies
 	for range b.scaled(5 * b.rounds) {
-		time.Sleep(1100 * time.Millisecond)
+		time.Sleep(1100 * time.Millisecond) // a webhook sends at most one partial batch a second
 		if err := clients[0].produce([][]byte{newJob()}); err != nil {
 			return err
 		}

@@ -23,8 +23,8 @@ type filesColumns struct {
 	Misfits parquetfile.Misfits `json:"misfits,omitzero"`
 	// Late has the members that have more columns in later files than in the first one.
 	Late []string `json:"late,omitempty"`
-	// Widens means that the files may be rewritten, see widen.go. It is false if some of them are so old that their
-	// readers could count on them never to change.
+	// Widens means that the files may be rewritten, see widen.go. It is false if the folder has files that were
+	// written under the guarantee that they are immutable.
 	Widens bool `json:"widens,omitempty"`
 	// Narrow has the members that cannot be widened, because of values in earlier files. See widen.go.
 	Narrow []string `json:"narrow,omitempty"`
